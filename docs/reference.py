@@ -11,7 +11,7 @@ from argparse_manpage.manpage import Manpage
 
 from docs.json_schemas import result_schema
 from ko_tui import JSON_SCHEMA, __version__
-from ko_tui.backend.cluster.tool_calls import TOOLS
+from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.cli.builtin_commands import SHELL_SETUP
 from ko_tui.cli.command_parser import CommandParser, help_parser
 from ko_tui.cli.help import (
@@ -66,6 +66,7 @@ _METRICS = """\
 |---|---|
 | `ko_tui_status` | 0 healthy, 1 warning, 2 critical, 3 unknown. It is also 3 if the cluster cannot be reached. |
 | `ko_tui_findings` | The number of findings by `key`, `severity`, `object` and `caused_by` (the root cause's key). |
+| `ko_tui_not_checked` | 1 for each `part` that could not be read or compared. |
 | `ko_tui_last_run_timestamp_seconds` | When the check ended. |"""
 
 

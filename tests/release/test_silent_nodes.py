@@ -17,18 +17,19 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import all_nodes
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.kube.exec_stream import ExecTiming
-from ko_tui.backend.operations import env_check
-from ko_tui.backend.operations import log_archive as logs
-from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot import save
-from ko_tui.backend.source import Cancel, ExecTimeoutError, PodRef
-from ko_tui.backend.status import collect
-from ko_tui.backend.status.schedule import MAX_NODES
+from ko_tui.backend.access.cluster import all_nodes
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.exec_stream import ExecTiming
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Cancel, ExecTimeoutError, PodRef
+from ko_tui.backend.commands.diagnose.checks import diagnose
+from ko_tui.backend.commands.operations import env_check
+from ko_tui.backend.commands.operations import log_archive as logs
+from ko_tui.backend.commands.snapshot import save
+from ko_tui.backend.commands.status import collect
+from ko_tui.backend.commands.status.schedule import MAX_NODES
+from ko_tui.backend.commands.status.subjects import StatusScope
+from ko_tui.backend.model.finding import Finding, Severity
 from tests.integration.source_lab import opened
 from tests.lab.api.runtime import Runtime, Sandbox
 from tests.lab.central_pods import ClusterRuntime
@@ -157,12 +158,12 @@ def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_status(session: Session) -> None:
-    health = collect.collect_health(session, all_nodes=True)
+    health = collect.collect_health(session, StatusScope(queried="all"))
     assert {c.node for c in health.chassis if "did not start" in c.problem} == NAMES
     assert {c.node for c in health.chassis if c.flows} == OTHERS
     sampled = collect.collect_health(session)
-    (words,) = sampled.partial
-    assert sampled.not_queried == len(OTHERS | NAMES) - MAX_NODES > 0 and "--all-nodes" in words
+    assert set(sampled.unread) <= {"logs"}  # made nodes have none
+    assert sampled.not_queried == len(OTHERS | NAMES) - MAX_NODES > 0 and "--all-nodes" in sampled.skipped
 
 
 def test_a_snapshot(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,11 +7,12 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
-from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.cluster.members import RaftMember
+from ko_tui.backend.access.cluster.cache import TtlCache
+from ko_tui.backend.commands.status.model import ChassisHealth, Health
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.summary import ControlPlane
-from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.ovn.output.cluster_status import RaftStatus
 
 START = 1_800_000_000.0
@@ -31,8 +32,7 @@ def query(
     health = Health(
         START + at, plane=ControlPlane(members={"nb": [RaftMember(POD + leader, "n1", True, status)]})
     )
-    health.chassis = [ChassisHealth("n1", True, lag=0), ChassisHealth("n2", True, lag=lag)]
-    return health
+    return replace(health, chassis=[ChassisHealth("n1", True, lag=0), ChassisHealth("n2", True, lag=lag)])
 
 
 def cluster(label: str = "prod") -> Any:

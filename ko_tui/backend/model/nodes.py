@@ -15,24 +15,24 @@ from typing import TypeVar, TypeVarTuple
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.chassis import Chassis, ChassisTable, read_chassis
-from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.pods import OVS_LABELS, ComponentNotFoundError
-from ko_tui.backend.cluster.rejected_flows import rejected_flow
-from ko_tui.backend.cluster.routes import Link, route_to
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.switch_ports import Bridge, read_bridge
-from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.cluster.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
-from ko_tui.backend.kinds.base import StatusCondition
-from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import OVS_LABELS, ComponentNotFoundError
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.kinds.base import StatusCondition
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.state.chassis import Chassis, ChassisTable, read_chassis
+from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.state.rejected_flows import rejected_flow
+from ko_tui.backend.model.state.routes import Link, route_to
+from ko_tui.backend.model.state.switch_ports import Bridge, read_bridge
+from ko_tui.backend.model.state.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
 from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
@@ -45,6 +45,8 @@ CONNECTED = "connected"  # ovn-controller's connection-status while it has the s
 MAX_AGE = 10.0  # seconds
 CHASSIS_AGE = 5.0  # seconds
 TIMEOUT = 8.0  # seconds for one command
+CONTROLLER_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-controller", "connection-status")
+COUNT_FLOWS = ("ovs-ofctl", "--timeout=5", "dump-aggregate", "br-int")
 _VSWITCHD = ("ovs-appctl", "-T", "2", "-t", "ovs-vswitchd")
 _VSWITCHD_VERSION = (*_VSWITCHD, "version")
 
@@ -138,8 +140,7 @@ def ovs_pod_name(model: Model, node: str) -> str:
 @node_fact
 def controller_status(cluster: Cluster, node: str) -> str | NoResponse:
     """Return the connection-status of ovn-controller."""
-    argv = ("ovn-appctl", "-T", "5", "-t", "ovn-controller", "connection-status")
-    run = cluster.run(cluster.ovs(node), argv, timeout=TIMEOUT)
+    run = cluster.run(cluster.ovs(node), CONTROLLER_STATUS, timeout=TIMEOUT)
     return NoResponse.of(run) if run.exit_code else run.stdout.strip()
 
 
@@ -147,7 +148,7 @@ def controller_status(cluster: Cluster, node: str) -> str | NoResponse:
 def flow_count(cluster: Cluster, node: str) -> int | NoResponse:
     """Return the number of flows in br-int."""
     ovs = cluster.ovs(node)
-    run = cluster.run(ovs, ("ovs-ofctl", "--timeout=5", "dump-aggregate", "br-int"), timeout=TIMEOUT)
+    run = cluster.run(ovs, COUNT_FLOWS, timeout=TIMEOUT)
     if flows := re.search(r"flow_count=(\d+)", run.stdout):
         return int(flows[1])
     silence = NoResponse.of(run)

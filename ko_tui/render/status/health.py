@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.status.model import TUNNELS
+from ko_tui.backend.commands.status.model import TUNNELS
+from ko_tui.backend.model.finding import Severity
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, section, spaced
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, padded, section, spaced
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import connection_lines, connection_summary
 from ko_tui.render.status.databases import database_table, leader_table
@@ -24,8 +24,8 @@ from ko_tui.render.status.timeline import timeline_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.query import Status, StatusResult
-    from ko_tui.backend.status.model import ChassisHealth, Health
+    from ko_tui.backend.commands.status.model import ChassisHealth, Health
+    from ko_tui.backend.commands.status.query import Status, StatusResult
     from ko_tui.render.page import Page
 
 _MAX_NAMED = 6
@@ -130,8 +130,6 @@ def _notes(health: Health) -> Iterator[str]:
             tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
         )
         yield join(". ", (title, note.evidence))
-    if names := health.empty_services:
-        yield tr("Services without endpoints: {names}", names=named(names, _MAX_NAMED))
 
 
 def _health_sign(is_healthy: bool) -> Piece:

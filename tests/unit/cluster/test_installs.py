@@ -8,18 +8,19 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.controller import controller_flags, controller_release
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.pods import CENTRAL, CNI
-from ko_tui.backend.guard.rbac import rbac_objects
-from ko_tui.backend.inventory.port_states import read_states
-from ko_tui.backend.reach import reachability
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.plan import make_plan
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_whole_path
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
+from ko_tui.backend.access.guard.rbac import rbac_objects
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.commands.inventory.port_states import read_states
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
+from ko_tui.backend.model.state.controller import controller_flags, controller_release
+from ko_tui.backend.paths.reach import reachability
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_whole_path
 
 FOLDER = Path(__file__).parents[2] / "fixtures" / "real" / "installs"
 Clusters = dict[str, Session]
@@ -51,8 +52,8 @@ def test_flags_and_release_are_saved(clusters: Clusters) -> None:
         ("cilium", "client svc/web tcp 80", True, "endpoints"),
         ("cilium", "node//kube-ovn-worker svc/web tcp 80", True, "endpoints"),
         ("cilium", "client svc/mixed tcp 80", False, "endpoints"),
-        ("cilium", "client svc/empty tcp 80", False, "no_ready_endpoint"),
-        ("cilium", "far svc/local tcp 80", False, "no_ready_endpoint"),
+        ("cilium", "client svc/empty tcp 80", False, "service.empty"),
+        ("cilium", "far svc/local tcp 80", False, "service.empty"),
         ("cilium", "client svc/local tcp 80", True, "output"),
         ("cilium", "client svc/web tcp 81", False, "not_served"),
         ("cilium", "client db tcp 8080", None, "policy_not_checked"),
@@ -127,14 +128,14 @@ def test_pods(clusters: Clusters, install: str, states: dict[str, str]) -> None:
 
 
 def test_images_with_digests_have_their_tags_as_versions(clusters: Clusters) -> None:
-    components = collect_health(clusters["cilium"], deep=False).plane.components
+    components = collect_health(clusters["cilium"], StatusScope(queried="none")).plane.components
     assert {version for component in components for version in component.versions} == {"v1.16.2"}
 
 
 def test_a_hosted_central_and_the_nodes_are_both_found(clusters: Clusters) -> None:
     cluster = clusters["kube-proxy"]
     assert {pod.namespace for pod in cluster.app_pods(CENTRAL, CNI)} == {"hcp", "kube-system"}
-    health = collect_health(cluster, deep=False)
+    health = collect_health(cluster, StatusScope(queried="none"))
     assert (health.namespace, health.plane.namespace, health.findings) == ("kube-system", "hcp", [])
     assert (
         health.plane.components[0].kind,

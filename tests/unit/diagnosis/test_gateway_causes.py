@@ -9,26 +9,27 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.controller import controller_flags
-from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.diagnosis.model import Diagnosis
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.flows.openflow import DUMP_GROUPS
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import NETWORK_POLICIES, PODS, ExecResult
+from ko_tui.backend.commands.status import row_evidence
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.row_evidence import with_evidence
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.flows.openflow import DUMP_GROUPS
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.network.gateways.routes import LogicalRouter, OwnHop, OwnHopOfPod
 from ko_tui.backend.network.policies.explanations import overriding_exceptions
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.rows import SharedAddress
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import NETWORK_POLICIES, PODS, ExecResult
-from ko_tui.backend.status import row_evidence
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.row_evidence import with_evidence
-from ko_tui.backend.trace.endpoint_selection import hashed_fields
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.trace.endpoint_selection import hashed_fields
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.output.listings import parse_groups
 from tests.changed_model import changed_model
 from tests.changed_rows import ChangedCluster
@@ -137,7 +138,7 @@ def test_a_subnet_on_its_former_router_explains_its_shared_address(real: Changed
         mac="02:00:00:00:00:77 10.60.0.1",
         logical_port="other",
     )
-    findings = collect_health(real.session, deep=False).findings
+    findings = collect_health(real.session, StatusScope(queried="none")).findings
     (finding,) = (item for item in findings if item.key == "drift.former_router")
     assert (finding.object, finding.facts["router"], finding.facts["vpc"]) == ("ten-b-net", "ten-b", "ten-a")
     assert [item.facts["caused_by"] for item in findings if item.key == SharedAddress.key] == [finding.key]

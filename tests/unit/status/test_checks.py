@@ -10,9 +10,8 @@ from string import Formatter
 
 import pytest
 
-from ko_tui.backend.finding import Finding, Report, Severity, definition_of, make_finding
-from ko_tui.backend.report_result import report_result
-from ko_tui.backend.status.faults import make_fault, merge_faults
+from ko_tui.backend.commands.report_result import report_result
+from ko_tui.backend.model.finding import Finding, Report, Severity, definition_of, make_finding
 from ko_tui.catalog import read_texts, texts_by_key
 from ko_tui.i18n import tr
 from ko_tui.render.lines import plain
@@ -97,13 +96,6 @@ def test_every_fault_gives_the_values_of_its_texts() -> None:
             possible = cases(key, arguments["case"], assigned) if "case" in arguments else {""}
             for chosen in product(("", "many"), possible):
                 assert placeholders_of(key, chosen) <= implicit | arguments.keys(), f"{place}: {key} {chosen}"
-
-
-def test_faults_of_several_objects_are_merged() -> None:
-    faults = [make_fault("port.unbound", f"a/p{n}", f"n{n}", port=f"p{n}.a", node=f"n{n}") for n in (1, 2)]
-    finding = merge_faults(faults)
-    assert (finding.key, finding.object, finding.facts["count"]) == ("port.unbound", "a/p1", 2)
-    assert finding.facts["objects"] == ["a/p1", "a/p2", "n1", "n2"]
 
 
 def test_a_finding_keeps_only_its_plain_facts() -> None:

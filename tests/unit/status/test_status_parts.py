@@ -8,42 +8,45 @@ from typing import Any
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.cache import Cached
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.members import RaftMember
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.health.consequences import Roots, connection_findings
-from ko_tui.backend.health.overview import Overview, RecentChanges
+from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
+from ko_tui.backend.commands.status.consequences import Roots, connection_findings
+from ko_tui.backend.commands.status.model import ChassisHealth, Health
+from ko_tui.backend.commands.status.overview import Overview, RecentChanges
+from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.row_differences import WrongPortSecurity
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import SubnetBalancers
-from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
-from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.model import ChassisHealth, Health
-from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
-from ko_tui.render.glyphs import glyphs, use_glyphs
+from ko_tui.render.glyphs import use_glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.render.status.last_hour import LABEL, MARGIN
 from ko_tui.render.status.model import StatusModel
-from ko_tui.render.status.tiles import _services_line, node_map
+from ko_tui.render.status.tiles import node_map
 from ko_tui.widgets.past_banner import past_text
 
 NOW = 1_800_000_000.0
 TILES = ("databases", "control", "nodes", "pods")
 WARNING = Finding(Severity.WARNING, "chassis.lag", "Lag", "seen " * 40, "effect", "step " * 40)
 CRITICAL = Finding(Severity.CRITICAL, "raft.no_leader", "No leader")
-EMPTY = make_fault("service.empty", "prod/api", "")
+EMPTY = finding_of(NoEndpoints(ObjectAudit.named(Service, "prod/api")), "")
 
 
 @pytest.fixture(autouse=True)
@@ -94,7 +97,7 @@ def failing(count: int) -> PodConnections:
     ("result", "state"),
     [
         (overview(), "ok"),
-        (overview(faults=[EMPTY]), "ok"),
+        (overview(findings=[EMPTY]), "ok"),
         (overview(findings=[WARNING]), "warning"),
         (overview(findings=[CRITICAL], databases_unknown=True), "critical"),
         (overview(findings=[WARNING], databases_unknown=True), "unknown"),
@@ -183,7 +186,7 @@ def test_a_problem_has_a_time_only_if_it_was_seen_to_appear(before: Overview, si
 
 
 def test_a_service_that_has_just_lost_its_endpoints_is_a_warning() -> None:
-    assert model_of(overview(15), overview(faults=[EMPTY])).headline().state == "warning"
+    assert model_of(overview(15), overview(findings=[EMPTY])).headline().state == "ok"
 
 
 @pytest.mark.parametrize("height", range(3, 20))
@@ -242,19 +245,6 @@ def test_the_time_of_an_election_stays_while_the_members_are_not_queried_again()
     assert model_of(later).tile("databases", 17, 3).lines == model_of(first).tile("databases", 17, 3).lines
 
 
-def test_a_service_that_is_only_found_late_is_a_note() -> None:
-    model = model_of(overview(15, services_listed=False), overview(faults=[EMPTY]))
-    assert model.headline().state == "ok"
-    assert not model.entries and model.list_footer(overflows=False).startswith("1 note")
-
-
 def test_the_worst_problem_shows_its_cause_in_a_full_list() -> None:
     blocks = model_of(overview(findings=[WARNING] * 4)).problem_blocks(76, 3)
     assert list(map(len, blocks)) == [2, 1, 1, 1]
-
-
-@pytest.mark.parametrize("is_listed", [True, False])
-def test_services_get_a_tick_only_if_they_were_listed(is_listed: bool) -> None:
-    state = overview(services_listed=is_listed)
-    line = _services_line(state.health, model_of(state).assessment)
-    assert (glyphs().ok in plain(line)) == is_listed

@@ -1,0 +1,180 @@
+"""Check the subjects of a status, and sum up the result."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CENTRAL
+from ko_tui.backend.access.cluster.question import question
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.status.database_updates import raft_version, update_databases
+from ko_tui.backend.commands.status.model import (
+    CHASSIS,
+    PORTS,
+    Health,
+)
+from ko_tui.backend.commands.status.row_evidence import with_evidence
+from ko_tui.backend.commands.status.rules import evaluate_health
+from ko_tui.backend.commands.status.schedule import (
+    CENTRAL_COMMANDS,
+    MAX_NODES,
+    NodeChoice,
+    Schedule,
+    session_schedule,
+)
+from ko_tui.backend.commands.status.subjects import (
+    WHOLE_CLUSTER,
+    StatusScope,
+    chassis_rows,
+    check_scope,
+    entered_pods,
+    unread_parts,
+)
+from ko_tui.backend.commands.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
+from ko_tui.backend.commands.status.timeline import record_timeline
+from ko_tui.backend.model.budget import MAX_GATEWAYS, Budget, choose_pods
+from ko_tui.backend.model.crashes import (
+    Crash,
+    run_check,
+)
+from ko_tui.backend.model.current import whole_model
+from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.finding import Severity, causes_first
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import all_node_names
+from ko_tui.backend.network.control_plane.raft_state import are_unknown
+from ko_tui.backend.network.control_plane.subject import RaftProblem
+from ko_tui.backend.network.control_plane.summary import ControlPlane, summarize_plane
+from ko_tui.errors import ClusterError, KoError
+
+
+@background_work()
+@question()
+def collect_health(
+    cluster: Cluster, scope: StatusScope = WHOLE_CLUSTER, cancel: Cancel | None = None
+) -> Health:
+    """Return the current state with its findings. Raises KoError if the cluster is unreachable."""
+    is_repeated = cluster.live and not scope.nodes and (scope.is_watched or cluster.options.is_long_lived)
+    schedule = session_schedule(cluster) if is_repeated and scope.queried == "some" else Schedule()
+    health = Health(time.time(), cluster.namespace)
+    if is_repeated:
+        health = replace(health, doubt=update_databases(cluster))
+    elif cluster.live and not scope.packets:  # the comparison needs the copy, so rows need no queries
+        cluster.prefetch_database("nb", cancel=cancel)
+    budget = _central_budget(cluster, schedule, scope)
+    try:
+        outcome = run_check(_checked, cluster, health, scope, schedule, budget, is_repeated=is_repeated)
+    except KoError as error:
+        outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), error.what))
+    if isinstance(outcome, Crash):
+        outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), outcome.title), crashes=[outcome])
+    health = _with_findings(cluster, outcome)
+    schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
+    return health if scope.nodes else _with_history(cluster, health)
+
+
+def _checked(
+    cluster: Cluster,
+    health: Health,
+    scope: StatusScope,
+    schedule: Schedule,
+    budget: Budget,
+    *,
+    is_repeated: bool,
+) -> Health:
+    """Return an empty state with the result of the checks, and with the tables that their facts give."""
+    with whole_model(cluster, is_repeated=is_repeated) as model:
+        choice = _choose_nodes(model, scope, schedule)
+        pods = scope.pods_to_enter(cluster)
+        model.set_budget(
+            replace(budget, nodes=frozenset(choice.due), kept=frozenset(choice.kept), pods=choose_pods(pods))
+        )
+        result = check_scope(model, scope)
+        chassis = chassis_rows(model, scope.nodes)
+        entered = entered_pods(model, pods)
+        has_looked = scope.inside_pods and (entered or cluster.live)
+        return replace(
+            health,
+            checked=result,
+            crashes=result.crashes,
+            plane=ControlPlane() if scope.packets else summarize_plane(model),
+            chassis=chassis,
+            unread=unread_parts(result, chassis),
+            not_queried=0 if scope.queried == "none" else sum(not row.was_queried for row in chassis),
+            entered_pods=entered,
+            pods_not_read=len({nic.pod_key for nic in pods} - entered) if has_looked else None,
+            oldest_seconds=schedule.oldest_seconds,
+        )
+
+
+def _choose_nodes(model: Model, scope: StatusScope, schedule: Schedule) -> NodeChoice:
+    cluster = model.cluster
+    if scope.queried == "none":
+        return NodeChoice()
+    with suppress(ClusterError):  # the checks report it, and the ports can still be checked
+        names = list(scope.nodes or all_node_names(model))
+        if scope.nodes or scope.queried == "all" or not cluster.live:
+            return NodeChoice(names)
+        must_choose = len(names) > MAX_NODES or schedule.node_count > 0
+        suspects = suspect_nodes(cluster, check_scope(model, scope).problems) if must_choose else ()
+        return schedule.choose_nodes(node_versions(cluster), suspects)
+    return NodeChoice()
+
+
+def _central_budget(cluster: Cluster, schedule: Schedule, scope: StatusScope) -> Budget:
+    """Return the reads in ovn-central and in gateways whose turn has come. Raises KoError."""
+    pods = cluster.app_pods(CENTRAL, max_age=2.0)
+    if scope.packets:
+        return Budget(daemons=("northd",))
+    version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
+    due = schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version)
+    if scope.nodes or scope.queried == "none":
+        return Budget(due=due)
+    return Budget(due=due, gateways=MAX_GATEWAYS if scope.queried == "some" and cluster.live else None)
+
+
+def _troubled_nodes(health: Health) -> set[str]:
+    faulty = faulty_nodes(health)
+    return {
+        chassis.node
+        for chassis in health.chassis
+        if chassis.was_queried and (not chassis.is_healthy or chassis.flows == 0 or chassis.node in faulty)
+    }
+
+
+def _central_is_troubled(health: Health) -> bool:
+    """Return whether a database or ovn-northd has a problem, or could not be read."""
+    return (
+        health.databases_unknown
+        or any(isinstance(problem, RaftProblem) for problem in health.checked.problems)
+        or any(northd.state not in ("active", "standby") for northd in health.plane.northd)
+        or sum(northd.state == "active" for northd in health.plane.northd) != 1
+    )
+
+
+def _with_findings(cluster: Cluster, health: Health) -> Health:
+    """Return a state with its findings. A doubt is listed unless a critical problem, such as lost quorum, is."""
+    findings = with_evidence(cluster, evaluate_health(health), health.differences)
+    if all(finding.severity is not Severity.CRITICAL for finding in findings):
+        findings = causes_first([*findings, *doubts(cluster)])
+    add_flags = cluster.options.add_cluster_flags_to_advice
+    return replace(
+        health,
+        findings=[replace(finding, next_step=add_flags(finding.next_step)) for finding in findings],
+        crashes=[finding for finding in findings if isinstance(finding, Crash)],
+        databases_unknown=CHASSIS in health.unread or are_unknown(health.plane.members),
+    )
+
+
+def _with_history(cluster: Cluster, health: Health) -> Health:
+    """Add a state of the whole cluster to the trends and the timeline, and return it with them."""
+    flows = {f"openflow/{chassis.node}": chassis.flows for chassis in health.chassis}
+    cluster.trends.add({**health.plane.counts(), **flows, "findings": len(health.findings)})
+    timeline = record_timeline(cluster, health) if cluster.live else None
+    return replace(health, timeline=timeline, series=cluster.trends.all_series())

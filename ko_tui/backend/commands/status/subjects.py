@@ -1,0 +1,224 @@
+"""The subjects that a status chooses, and what could not be read of them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import suppress
+from typing import Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.pods import CENTRAL
+from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
+from ko_tui.backend.commands.status.model import (
+    CHASSIS,
+    DRIFT,
+    LOAD_BALANCERS,
+    NODE_CONDITIONS,
+    PORTS,
+    TUNNELS,
+    ChassisHealth,
+)
+from ko_tui.backend.model.budget import has_own_netns
+from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
+from ko_tui.backend.model.model import NORTHBOUND, Model
+from ko_tui.backend.model.names.lookup import endpoints_on
+from ko_tui.backend.model.nodes import (
+    OPEN_VSWITCH,
+    NoResponse,
+    all_node_names,
+    bridge,
+    chassis_of,
+    controller_status,
+    flow_count,
+    ovs_pod_name,
+)
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
+from ko_tui.backend.model.ports import all_bindings
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.row_subjects import RowBatch, RowSubject, uncompared
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.control_plane.placement import OmitsNode
+from ko_tui.backend.network.control_plane.subject import (
+    Central,
+    Components,
+    NorthboundRows,
+    Northd,
+    RaftCluster,
+    Tables,
+)
+from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
+from ko_tui.backend.network.control_plane.unreached import Kubelets
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.gateways.nat import GATEWAYS
+from ko_tui.backend.network.nodes.logs import NodeLogs
+from ko_tui.backend.network.nodes.registration import ChassisHost
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.object_checks import AUDITS, OBJECT_SOURCES, TOPOLOGY
+from ko_tui.backend.network.ports.row_differences import PortDifference
+from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
+from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints  # noqa: F401
+from ko_tui.i18n import tr
+
+_CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets, RowBatch)
+_ALL_SUBJECTS: tuple[type[Subject], ...] = (
+    *_CONTROL_PLANE,
+    NodeLogs,
+    NodeSubject,
+    ChassisHost,
+    Nic,
+    Port,
+    ObjectSubject,
+    *TOPOLOGY,
+    *AUDITS,
+)
+_PARTS = {
+    "Chassis": CHASSIS,
+    "Node": NODE_CONDITIONS,
+    OPEN_VSWITCH: TUNNELS,
+    INSIDE_PODS: INSIDE_PODS,
+    **{source: source for source in (*PLANE_SOURCES, "logs")},
+    **dict.fromkeys(("Service", "EndpointSlice", "Service_Monitor"), LOAD_BALANCERS),
+    **OBJECT_SOURCES,
+}
+"""The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
+
+
+class StatusScope(Struct, frozen=True, kw_only=True):
+    """The control plane with some ``nodes`` and their NICs, or those in a ``subnet``; without nodes, everything."""
+
+    nodes: Collection[str] = ()
+    subnet: str = ""
+    queried: Literal["none", "some", "all"] = "some"  # the nodes on which commands run; see ``schedule.py``
+    inside_pods: Callable[[Endpoint], bool] | None = None  # the pods to look into, if they are few
+    is_watched: bool = False  # it is repeated, as that of an open screen is
+    packets: bool = False  # only what packets pass through
+
+    def pods_to_enter(self, cluster: Cluster) -> list[Endpoint]:
+        """Return the NICs that ``inside_pods`` selects. Raises KoError."""
+        if self.inside_pods is None:
+            return []
+        return [
+            nic
+            for nic in endpoints_in_scope(cluster, self.nodes)
+            if has_own_netns(nic) and self.inside_pods(nic)
+        ]
+
+
+WHOLE_CLUSTER = StatusScope()
+
+
+def check_scope(model: Model, scope: StatusScope) -> CheckResult:
+    """Check the subjects of a scope."""
+    nodes, subnet, packets = scope.nodes, scope.subnet, scope.packets
+    if not nodes:
+        return check_all(model, *_ALL_SUBJECTS)
+    endpoints = endpoints_in_scope(model.cluster, nodes)
+    nics = (nic for nic in endpoints if nic.node in nodes and subnet in ("", nic.switch) and needs_port(nic))
+    subjects: list[Subject] = [*map(NodeSubject.named, nodes), *map(Nic.of, nics)]
+    with suppress(UnreadError):  # the checks of the nodes report it
+        subjects += ChassisHost.all(model)
+        subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
+    subjects += (NodeLogs(node, node) for node in nodes if not packets)
+    types: Sequence[type[Subject]] = (
+        (Northd, Kubelets, *TOPOLOGY) if packets else (*_CONTROL_PLANE, *TOPOLOGY, *AUDITS)
+    )
+    result = check_subjects(model, subjects, types=types)
+    return replace(
+        result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]
+    )
+
+
+def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> bool:
+    """Return whether a problem concerns only another node, or another subnet."""
+    subject = problem.subject
+    if isinstance(problem, OmitsNode):
+        return problem.node not in nodes
+    if isinstance(problem, PortDifference):
+        nic = problem.nic
+        return nic.node not in nodes or (nic.kind != "node" and subnet not in ("", nic.switch))
+    if isinstance(problem, Difference):
+        return problem.owner.kind == "Subnet" and subnet not in ("", problem.label)
+    if not isinstance(subject, TOPOLOGY + AUDITS):
+        return False
+    kind = subject.owner.kind if subject.owner else ""
+    node = subject.name if kind == "Node" else subject.node
+    own = subject.name if kind == "Subnet" else problem.facts().get("subnet", subnet)
+    return node not in ("", *nodes) or subnet not in ("", own)
+
+
+def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:
+    """Return endpoints that include those on some nodes, or all; none if pods may not be listed. Raises KoError."""
+    with suppress(ForbiddenError, NotInSnapshotError):  # the comparison reports that
+        return endpoints_on(cluster, min(nodes)) if len(nodes) == 1 else cluster.inventory().endpoints
+    return ()
+
+
+def unread_parts(result: CheckResult, chassis: Iterable[ChassisHealth]) -> dict[str, str]:
+    """Return ``Health.unread``, without the nodes whose rows show why they were not read."""
+    silent = {row.node for row in chassis if row.problem}
+    parts = unread_rows(result)
+    others = {
+        subject: errors for subject, errors in result.unread.items() if not isinstance(subject, RowSubject)
+    }
+    for error in CheckResult(unread=others).errors:
+        # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
+        is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS, GATEWAYS)
+        if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
+            parts[_PARTS.get(error.source, PORTS)] = error.reason
+    return dict(sorted(parts.items()))
+
+
+def unread_rows(result: CheckResult) -> dict[str, str]:
+    """Return the entries of ``Health.unread`` for the checks of northbound rows."""
+    return {
+        DRIFT if item.kind == NORTHBOUND else item.kind: item.reason
+        for item in uncompared(result)
+        if item.is_error
+    }
+
+
+def entered_pods(model: Model, nics: Iterable[Endpoint]) -> set[str]:
+    """Return the keys of the pods that the checks have looked into."""
+    entered = set()
+    for nic in nics:
+        with suppress(UnreadError):
+            pod_links(model, nic)
+            entered.add(nic.pod_key)
+    return entered
+
+
+def chassis_rows(model: Model, nodes: Collection[str]) -> list[ChassisHealth]:
+    """Return a row for each of some nodes, or for all; none if they cannot be read."""
+    with suppress(UnreadError):  # it is among the errors of the checks
+        return [_chassis_row(model, node) for node in nodes or all_node_names(model)]
+    return []
+
+
+def _chassis_row(model: Model, node: str) -> ChassisHealth:
+    row = ChassisHealth(node, registered=False)
+    if chassis := chassis_of(model, node):
+        row = ChassisHealth(node, True, next(iter(chassis.addresses), ""), chassis.lag)
+    try:
+        row = _with_daemons(model, row)
+        if not row.problem:
+            bridge(model, node)
+    except UnreadError as error:
+        if error.cause is not None:
+            row = replace(row, problem=error.reason, unreached=advice_for_inconclusive(error.cause))
+    return row
+
+
+def _with_daemons(model: Model, row: ChassisHealth) -> ChassisHealth:
+    status = controller_status(model, row.node)
+    flows = flow_count(model, row.node)
+    if isinstance(status, NoResponse):
+        status = tr("not running") if status.is_stopped else tr("no response")
+    row = replace(row, controller=status, pod=ovs_pod_name(model, row.node))
+    if isinstance(flows, NoResponse):
+        return replace(row, problem=tr("ovs-vswitchd: {problem}", problem=flows.why))
+    return replace(row, flows=flows)
