@@ -7,7 +7,7 @@ stages, are in ``catalog.py``.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, get_args
@@ -119,6 +119,13 @@ def join(separator: str, parts: Iterable[str]) -> str:
     """Return ``separator.join(parts)``, with the punctuation of the current language."""
     values = {f"part{number}": part for number, part in enumerate(parts)}
     return Phrase(separator.join(f"{{{name}}}" for name in values), values)
+
+
+def abbreviate(names: Sequence[str], most: int, separator: str = ", ") -> str:
+    """Return the first names, and the number of the others: ``a, b and 3 more``."""
+    shown = join(separator, names[:most])
+    omitted = len(names) - most
+    return tr("{names} and {count:,} more", names=shown, count=omitted) if omitted > 0 else shown
 
 
 def english(text: str) -> str:

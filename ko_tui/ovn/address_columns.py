@@ -7,9 +7,9 @@ tests/ovn_tools/test_invalid_values.py compares with this table.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from socket import AF_INET, AF_INET6, inet_pton
 from typing import NamedTuple
 
+from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.util.regex import regex
 
@@ -19,15 +19,6 @@ _IPV4 = regex(
 _MAC = regex(r"\s*[0-9a-fA-F]+(:[0-9a-fA-F]+){5}")
 _NETWORK = regex(r"\s*([^/]+)(?:/([0-9]{1,3})|/([^/]+))?")
 _ENDPOINT = regex(r"(?:\[(.*)\]|([^:]*))(?::([0-9]{0,5}))?")
-
-
-def is_plain_address(text: str) -> bool:
-    """Return whether a text is one IP address, without a prefix length."""
-    try:
-        inet_pton(AF_INET6 if ":" in text else AF_INET, text)
-    except (OSError, ValueError):
-        return False
-    return True
 
 
 def _is_network(text: str) -> bool:

@@ -78,6 +78,16 @@ def packed(address: str) -> bytes:
         return b""
 
 
+def is_plain_address(text: str) -> bool:
+    """Return whether a text is one IP address, without brackets, spaces or a prefix length."""
+    return text == text.strip() and bool(packed(text))
+
+
+def canonical_address(text: str) -> str:
+    """Return an IP address in its canonical form; "" for any other text."""
+    return str(parse_address(text) or "")
+
+
 class AddressRanges:
     """Ranges of addresses, without malformed ones. They are bytes, since ``ipaddress`` is too slow for all pods."""
 

@@ -15,6 +15,7 @@ from msgspec import Struct
 
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_address
 from ko_tui.util.regex import regex
 
 
@@ -247,8 +248,4 @@ def _checked_port_name(name: str) -> str:
 
 def is_address(text: str) -> bool:
     """Return whether a text is an IP address, with or without brackets."""
-    try:
-        ipaddress.ip_address(text.strip("[]"))
-    except ValueError:
-        return False
-    return True
+    return parse_address(text.strip("[]")) is not None

@@ -11,7 +11,7 @@ from typing import Literal
 
 from rich.cells import cell_len, set_cell_size
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import abbreviate, tr
 from ko_tui.render.glyphs import ASCII_SIGNS, glyphs
 from ko_tui.util.escaping import one_line, visible
 
@@ -95,9 +95,7 @@ def table_lines(
 
 def named(names: Sequence[str], most: int) -> str:
     """Return the first names, and how many more there are."""
-    shown = visible(", ".join(names[:most]))
-    more = len(names) - most
-    return tr("{names} and {count:,} more", names=shown, count=more) if more > 0 else shown
+    return abbreviate(list(map(visible, names)), most)
 
 
 def in_ascii(line: Line) -> Line:

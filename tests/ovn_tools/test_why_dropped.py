@@ -9,10 +9,11 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.i18n import set_language
+from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import load, load_database, loads
 from ko_tui.ovn.simulate.drop_reason import DropExplanation, dropped_branches, explain_drop
-from ko_tui.ovn.simulate.flow_names import FlowNames, saved_rows
+from ko_tui.ovn.simulate.flow_names import FlowNames
 from ko_tui.ovn.simulate.near_misses import near_misses
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator
@@ -211,10 +212,14 @@ def test_the_object_behind_is_named(databases: tuple[Database, Database]) -> Non
     southbound, northbound = databases
     simulator = Simulator(southbound)
     made = simulator.run("sw", tcp(80), SimulationOptions(("new",) * 4))
-    drop = explain_drop(simulator, dropped_branches(made)[-1], name_of=FlowNames(saved_rows(northbound)))
+    drop = explain_drop(
+        simulator,
+        dropped_branches(made)[-1],
+        name_of=FlowNames(NbRows(lambda table: northbound.table(table).rows())),
+    )
     assert drop is not None
     near = next(m for m in drop.nearest if "8080" in m.flow.match)
-    found = FlowNames(saved_rows(northbound)).owner(near.flow)
+    found = FlowNames(NbRows(lambda table: northbound.table(table).rows())).owner(near.flow)
     assert found is not None
     assert (found.kind, found.name) == ("ACL", "np1")
 

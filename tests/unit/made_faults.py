@@ -20,7 +20,7 @@ from ko_tui.backend.access.snapshot.copied_source import ChangedObjects, CopiedS
 from ko_tui.backend.access.source import Resource
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.trial import prepare_change
-from ko_tui.backend.model.names.optional_reads import list_or_empty
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.writers.manifests import read_manifests
 from tests.lab.topology import mac
 from tests.saved import open_model
@@ -103,7 +103,7 @@ def _changed(model: Session, text: str) -> ChangedObjects:
     found: dict[tuple[Resource, str], KubeObject | None] = {}
     for item in yaml.safe_load(text) or ():
         new, kind = msgspec.convert(item, KubeObject), KINDS[item["kind"]].resource
-        old = next((each for each in list_or_empty(model, kind) if each.key == new.key), new)
+        old = next((each for each in read_or((), model.objects, kind) if each.key == new.key), new)
         whole = msgspec.convert(overlaid(msgspec.to_builtins(old), item), KubeObject)
         found[kind, new.key] = None if item.get("deleted") else whole
     return found

@@ -11,7 +11,6 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
 
 T = TypeVar("T")
-D = TypeVar("D")
 Ts = TypeVarTuple("Ts")
 
 
@@ -49,11 +48,3 @@ def derived(function: Callable[[Model, *Ts], T]) -> Callable[[Model, *Ts], T]:
         return model.shared(function, *arguments)
 
     return held
-
-
-def read_or(default: D, read: Callable[[*Ts], T], *arguments: *Ts) -> T | D:
-    """Return a fact, or ``default`` if it cannot be read. Use it only if another check reports that."""
-    try:
-        return read(*arguments)
-    except UnreadError:
-        return default

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.inventory import Inventory, describe_incomplete
+from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.source import NotFoundError
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, plain_facts
 from ko_tui.backend.model.packet_findings import SEVERITY_OF
 from ko_tui.backend.model.problem import Problem
@@ -150,3 +154,19 @@ def join_first(texts: Sequence[str], separator: str = "; ") -> str:
     """Join the first MAX_NAMES texts, with an ellipsis if there are more."""
     joined = join(separator, texts[:MAX_NAMES])
     return f"{joined} ..." if len(texts) > MAX_NAMES else joined
+
+
+def inventory_findings(inventory: Inventory) -> list[Finding]:
+    """Return a finding if endpoints are missing, since their connections are then not tested."""
+    if inventory.complete:
+        return []
+    return [Finding(Severity.UNKNOWN, "inventory.incomplete", describe_incomplete(inventory))]
+
+
+def known_objects(
+    cluster: Cluster, kind: type[ObjectT], findings: list[Finding], namespace: str = ""
+) -> Collection[ObjectT]:
+    """Return the objects of a kind in the current model; none, with :func:`add_unread`, if they cannot be read."""
+    with noting_unread(findings):
+        return current_model(cluster).objects(kind, namespace)
+    return ()

@@ -32,7 +32,7 @@ from ko_tui.backend.model.state.rejected_flows import rejected_flow
 from ko_tui.backend.model.state.routes import Link, route_to
 from ko_tui.backend.model.state.switch_ports import Bridge, read_bridge
 from ko_tui.backend.model.state.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
-from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
@@ -101,9 +101,7 @@ def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, st
 
 def _has_ovs_pods(cluster: Cluster) -> bool:
     """Return False for a snapshot that was saved without the pods of Kube-OVN."""
-    with suppress(KoError):
-        return cluster.live or bool(cluster.app_pods(*OVS_LABELS))
-    return False
+    return cluster.live or bool(read_or((), cluster.app_pods, *OVS_LABELS))
 
 
 @fact("Chassis")

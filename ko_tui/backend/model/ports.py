@@ -11,13 +11,14 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod, VirtualMachine
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import VMIS, ForbiddenError, NotFoundError, NotInSnapshotError
+from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_port, receiver
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS, is_recent, scheduled_seconds
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds
 from ko_tui.backend.model.state.pod_events import needs_address, pending_pods, waits_for_kubelet
 from ko_tui.backend.model.state.port_bindings import PortBinding, PortBindings, port_bindings
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import ClusterError
 
 BINDINGS = "Port_Binding"
@@ -133,17 +134,14 @@ def node_after_migration(model: Model, namespace: str, vm: str) -> str | None:
         return None  # reading KubeVirt's objects is optional
     if migration := status.migration_state:
         ended = migration.end_timestamp
-        if not ended or is_recent(model.cluster, ended):
+        if not ended or is_being_applied(model, ended):
             return None
     return status.node_name
 
 
 def known_bindings(model: Model) -> PortBindings:
     """Return :func:`all_bindings`; no ports if they cannot be read. The checks of a port report that."""
-    try:
-        return all_bindings(model)
-    except UnreadError:
-        return PortBindings({})
+    return read_or(None, all_bindings, model) or PortBindings({})
 
 
 def known_receiver(model: Model, destination: Endpoint, address: str) -> Endpoint:

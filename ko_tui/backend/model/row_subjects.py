@@ -15,10 +15,10 @@ from msgspec import Struct
 
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.model.listing import list_in_parallel
 from ko_tui.backend.model.model import NORTHBOUND, Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Check, Problem, Subject
+from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row

@@ -10,7 +10,11 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.crashes import run_check
+
+PARALLEL_LISTS = 8
 
 
 class SlowRead(NamedTuple):
@@ -34,3 +38,13 @@ def _read_node(cluster: Cluster, node: str, functions: Sequence[Callable[[], obj
     # A second thread waits, and then finds the facts in the cache.
     with cluster.cache.get((_read_node, node), threading.Lock, max_age=inf).value:
         cluster.runner.gather(functions)
+
+
+def list_in_parallel(cluster: Cluster, kinds: Iterable[str]) -> None:
+    """List kinds of a live cluster at the same time, and skip names that are not kinds.
+
+    The question keeps the lists, and answers later gets from them. Errors are left to the code that needs the objects.
+    """
+    resources = [KINDS[kind].resource for kind in kinds if kind in KINDS and cluster.live]
+    request = partial(cluster.source.list, cancel=current_cancel())
+    list(map_parallel(resources, request, parallel=PARALLEL_LISTS))

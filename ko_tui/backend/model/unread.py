@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import ParamSpec, TypeVar
+
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import (
     ExecCancelledError,
@@ -11,6 +14,10 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.errors import ClusterError, KoError, PolicyRefusal
 from ko_tui.i18n import N_
+
+P = ParamSpec("P")
+T = TypeVar("T")
+D = TypeVar("D")
 
 
 class UnreadError(ClusterError):
@@ -64,3 +71,16 @@ class SkippedError(UnreadError):
 
     def __init__(self) -> None:
         super().__init__("")
+
+
+def read_or(default: D, read: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T | D:
+    """Return the result of a read, or ``default`` if it fails. Raises only when cancelled.
+
+    Use it only if a check reports that failure, or for an extra such as a name or a suggestion.
+    """
+    try:
+        return read(*args, **kwargs)
+    except (RequestCancelledError, ExecCancelledError):
+        raise
+    except KoError:
+        return default

@@ -37,6 +37,7 @@ from ko_tui.ovn.language.match import (
     StringConstant,
     Value,
     comparisons,
+    field_name_of,
 )
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.object_ref import ObjectRef
@@ -207,7 +208,7 @@ def _any_of(clauses: list[Sentence], source: str) -> Sentence:
 
 def _explain_clauses(tree: And, context: MatchContext) -> list[Sentence]:
     """Explain the clauses of a conjunction, without redundant ones. An address and its port become one clause."""
-    tested_fields = {_field_name(term) for term in tree.terms}
+    tested_fields = {field_name_of(term) for term in tree.terms}
     terms = [term for term in tree.terms if not _is_implied(term, tested_fields)]
     sentences = []
     merged: set[int] = set()
@@ -228,12 +229,6 @@ def _is_implied(term: Expression, tested_fields: set[str]) -> bool:
     if isinstance(term, FieldRef) and (prefixes := _IMPLIED_BY.get(term.name)):
         return any(name.startswith(prefixes) and name != term.name for name in tested_fields)
     return term == Not(FieldRef("ct.est")) and "ct.new" in tested_fields
-
-
-def _field_name(term: Expression) -> str:
-    if isinstance(term, FieldRef):
-        return term.name
-    return term.field.name if isinstance(term, Compare | Range) else ""
 
 
 def _explain_endpoint(

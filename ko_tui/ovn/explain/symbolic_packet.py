@@ -12,6 +12,7 @@ from functools import cache
 
 from msgspec import Struct, field
 
+from ko_tui.ovn.addresses import ip_field
 from ko_tui.ovn.explain.values import address_format, describe_value, value_kind
 from ko_tui.ovn.language.actions import Action, ActionCall, Assign, Exchange, ResultCall
 from ko_tui.ovn.language.arguments import LbBackend
@@ -151,10 +152,6 @@ def _lowest_bit(mask: int) -> int:
     return mask & -mask
 
 
-def _family_of(address: str) -> str:
-    return "ip6" if ":" in address else "ip4"
-
-
 def packet_from_flow(flow: str) -> RunningPacket:
     """Return the packet in the first line of ovn-trace, which has OpenFlow's spelling: ``udp,nw_dst=...``."""
     text = flow.strip().removeprefix("#").strip()
@@ -228,7 +225,7 @@ def _apply_comment(packet: RunningPacket, comment: str) -> list[str]:
     values = {}
     if nat := _NAT_COMMENT.search(comment):
         side, address = nat.groups()
-        values[f"{_family_of(address)}.{side}"] = address
+        values[f"{ip_field(address)}.{side}"] = address
     if binding := _MAC_BINDING_COMMENT.search(comment):
         values["eth.dst"] = binding[1]
     elif comment.startswith("/* No MAC binding"):
@@ -289,7 +286,7 @@ def _load_balance(
     packet: RunningPacket, backends: Sequence[LbBackend], later: Sequence[RequiredValues]
 ) -> list[str]:
     """Set the destination to the chosen backend, as far as that is known."""
-    family = packet.family or _family_of(str(backends[0].address))
+    family = packet.family or ip_field(str(backends[0].address))
     chosen = _tested_backend(backends, later) or _hairpin_backend(
         backends, packet.read(f"{family}.src"), later
     )
@@ -342,5 +339,5 @@ def _send_to(packet: RunningPacket, family: str, address: str, port: str) -> lis
 def translate(packet: RunningPacket, endpoint: str) -> list[str]:
     """Apply ``--lb-dst=IP[:PORT]`` at a load balancing action without backends (ovn-trace, execute_ct_lb)."""
     address, port = split_port(endpoint)
-    family = _family_of(address)
+    family = ip_field(address)
     return _send_to(packet, family, address, port) if packet.family == family else []

@@ -270,3 +270,10 @@ def fields(expression: Expression) -> Iterator[FieldRef]:
             yield term
         elif isinstance(term, Compare | Range):
             yield term.field
+
+
+def field_name_of(term: Expression) -> str:
+    """Return the name of the field that a term tests; "" for any other term."""
+    if isinstance(term, FieldRef):
+        return term.name
+    return term.field.name if isinstance(term, Compare | Range) else ""

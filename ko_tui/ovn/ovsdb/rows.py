@@ -5,6 +5,7 @@ An empty set becomes None, a set of one its member, a larger set a tuple, a map 
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 import msgspec
@@ -23,7 +24,6 @@ class InvalidTableError(ValueError):
 class _PrintedTable(msgspec.Struct):
     headings: list[str]
     data: list[list[Any]]
-    caption: str = ""
 
 
 TABLE_DECODER = json_decoder(_PrintedTable)
@@ -70,3 +70,8 @@ def many(cell: Any) -> tuple[Any, ...]:
     if cell is None:
         return ()
     return cell if isinstance(cell, tuple) else (cell,)
+
+
+def referenced_rows(rows: Mapping[str, Row], uuids: object) -> list[Row]:
+    """Return those of the rows, by UUID, that a column of references points to."""
+    return [rows[uuid] for uuid in many(uuids) if uuid in rows]

@@ -6,13 +6,7 @@ from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.row_owners import find_owner, parent_of
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.flow_index import CompiledFlow
-
-
-def saved_rows(database: Database) -> NbRows:
-    """Return the rows of a northbound database that was read from a file."""
-    return NbRows(lambda table: database.table(table).rows())
 
 
 class FlowNames:

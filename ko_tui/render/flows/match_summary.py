@@ -25,6 +25,7 @@ from ko_tui.ovn.language.match import (
     StringConstant,
     Value,
     comparisons,
+    field_name_of,
     terms,
 )
 from ko_tui.ovn.object_ref import ObjectRef
@@ -142,21 +143,15 @@ def _is_implied(term: Expression, others: Sequence[Expression]) -> bool:
         # The exceptions of a policy rule count as a part of its peers.
         policy_set = _POLICY_SET.fullmatch(term.value.name)
         return policy_set is not None and policy_set[1] == "except"
-    if _field_name(term) == "ip6.dst" and "nd.target" in map(_field_name, others):
+    if field_name_of(term) == "ip6.dst" and "nd.target" in map(field_name_of, others):
         return True  # the solicited-node address of the target
     prefixes = _IMPLIED_BY.get(str(term), ())
-    return any(_field_name(other).startswith(prefixes) for other in others if other != term)
-
-
-def _field_name(term: Expression) -> str:
-    if isinstance(term, Compare | Range):
-        return term.field.name
-    return term.name if isinstance(term, FieldRef) else ""
+    return any(field_name_of(other).startswith(prefixes) for other in others if other != term)
 
 
 def _rank(term: Expression) -> int:
     """Sort protocols first, then addresses and ports, other terms, and port groups."""
-    name = _field_name(term)
+    name = field_name_of(term)
     if any(isinstance(value, PortGroup) for compare in comparisons(term) for value in compare.values):
         return 3
     if name in _DIRECTIONS:

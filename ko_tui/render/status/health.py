@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.commands.status.query import Status, StatusResult
     from ko_tui.render.page import Page
 
-_MAX_NAMED = 6
 _LEGEND = (
     ("LAG", N_("members: log entries not committed or applied yet")),
     ("", N_("nodes: configuration changes (nb_cfg) not applied yet")),

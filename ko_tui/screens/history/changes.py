@@ -12,7 +12,7 @@ from ko_tui.backend.commands.history.effect import change_effect
 from ko_tui.backend.commands.history.queries import ChangesResult
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
-from ko_tui.backend.model.database_log.times import cluster_time
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.history.changes import detail_lines, effect_lines
@@ -137,7 +137,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             session, self.since, self.subject, everything=self.shows_pods, cancel=cancel
         )
         changes.listed = in_namespace(changes.listed, self.namespace)
-        return LoadedChanges(changes, log, cluster_time(session))
+        return LoadedChanges(changes, log, cluster_now(session))
 
     def show_result(self, result: LoadedChanges) -> None:
         self._loaded = result

@@ -12,7 +12,7 @@ from ko_tui.backend.commands.history.connection_history import (
     StateChange,
     connection_history,
 )
-from ko_tui.backend.model.database_log.times import cluster_time
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
@@ -67,7 +67,7 @@ class HistoryScreen(DetailsScreen[StateChange]):
         return super().hints() or (("left", tr("earlier")), ("right", tr("later")))
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[ConnectionHistory, float]:
-        return connection_history(session, self.request, cancel=cancel), cluster_time(session)
+        return connection_history(session, self.request, cancel=cancel), cluster_now(session)
 
     def show_result(self, result: tuple[ConnectionHistory, float]) -> None:
         history, self._cluster_time = result

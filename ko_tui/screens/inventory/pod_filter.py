@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
 import shlex
 from collections.abc import Callable, Mapping
@@ -11,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import canonical_address
 from ko_tui.util.filters import REGEX_SIGN, read_filter
 from ko_tui.util.regex import regex
 
@@ -113,7 +113,7 @@ class PodTableFilter:
         allows = partial(pod_filter.allows, self._selected_uids, self._states)
         has_options = bool(pod_filter.namespace or pod_filter.kind or pod_filter.problems)
         has_options |= self._selected_uids is not None
-        address = _ip_address(pod_filter.text)
+        address = canonical_address(pod_filter.text)
         if address:  # as a text, 10.16.0.1 would also match 10.16.0.10
             table.restrict(lambda row: address in (*row.ips, *row.outside) and allows(row))
         else:
@@ -168,11 +168,3 @@ class PodTableFilter:
             table.show_closest(*closest)
             self._screen.update_title()
             self._on_closest()
-
-
-def _ip_address(text: str) -> str:
-    """Return a complete IP address in its canonical form; "" for any other text."""
-    try:
-        return str(ipaddress.ip_address(text))
-    except ValueError:
-        return ""

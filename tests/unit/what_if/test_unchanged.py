@@ -17,8 +17,8 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.what_if.trial import kube_ovn_release, prepare_change
 from ko_tui.backend.commands.what_if.writers import WRITERS
-from ko_tui.backend.model.listing import list_objects
 from ko_tui.backend.model.state.manifests import manifest_of
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.writers.manifests import ObjectManifest, read_manifests
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from tests.recordings import FOLDER
@@ -31,7 +31,7 @@ NETWORK_KINDS = ("Service", "SwitchLBRule", "Subnet", "Vpc", "Vlan", "Vip", "IPP
 
 def objects_of(cluster: Cluster, kinds: tuple[str, ...]) -> Iterator[tuple[str, KubeObject]]:
     for kind in kinds:
-        yield from ((kind, item) for item in list_objects(cluster, kind, []) or ())
+        yield from ((kind, item) for item in read_or((), cluster.objects, KINDS[kind].resource))
 
 
 @pytest.mark.parametrize("path", SAVED, ids=lambda path: path.name)

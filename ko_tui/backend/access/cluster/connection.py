@@ -52,6 +52,7 @@ from ko_tui.backend.access.replicas.write_watch import WriteWatch, stop_watches
 from ko_tui.backend.access.source import (
     Cancel,
     ForbiddenError,
+    ListOptions,
     NotInSnapshotError,
     OnBytes,
     PodRef,
@@ -192,12 +193,12 @@ class Cluster:
 
     question = staticmethod(question)
 
-    def objects(self, resource: Resource, *, cancel: Cancel | None = None) -> Sequence[KubeObject]:
-        """Return all objects of a kind: one list for each question, which a long session keeps current by a watch.
+    def objects(self, resource: Resource, **options: Unpack[ListOptions]) -> Sequence[KubeObject]:
+        """Return the objects of a kind: one list for each question, which a long session keeps current by a watch.
 
         Raises NotFoundError if the cluster does not have that kind.
         """
-        return self.source.list(resource, cancel=cancel).items
+        return self.source.list(resource, **options).items
 
     def app_pods(self, *apps: str, max_age: float = PODS_AGE) -> Sequence[KubeObject]:
         """Return every pod of Kube-OVN with one of these ``app`` labels, ready or not."""

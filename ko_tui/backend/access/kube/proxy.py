@@ -15,6 +15,7 @@ from ko_tui.backend.access.kube.urls import DEFAULT_PORTS, host_and_port, split_
 from ko_tui.backend.access.source import ApiUnavailableError
 from ko_tui.errors import register_secrets
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import parse_address
 
 _MAX_HEADER_BYTES = 65536
 # Reply codes and address types of RFC 1928.
@@ -92,7 +93,7 @@ def _variable(environment: Mapping[str, str], name: str) -> str:
 
 def bypasses_proxy(host: str, port: int, no_proxy: str) -> bool:
     """Return whether ``host`` is loopback or in NO_PROXY: names with their subdomains, addresses, networks or ``*``."""
-    address = _ip_address(host)
+    address = parse_address(host)
     if host.lower() == "localhost" or (address is not None and address.is_loopback):
         return True
     entries = (entry.strip().lower() for entry in no_proxy.split(","))
@@ -106,16 +107,8 @@ def _matches_entry(host: str, port: int, entry: str) -> bool:
         name = entry.removesuffix(f":{port}")
         domain = name.removeprefix("*").removeprefix(".")
         return entry == "*" or host.endswith(f".{domain}") or (host == domain and not name.startswith("."))
-    address = _ip_address(host)
+    address = parse_address(host)
     return address is not None and address in network
-
-
-def _ip_address(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
-    """Return ``host`` as an IP address, or None for a name."""
-    try:
-        return ipaddress.ip_address(host)
-    except ValueError:
-        return None
 
 
 def open_http_tunnel(sock: socket.socket, proxy: Proxy, host: str, port: int) -> None:
@@ -147,7 +140,7 @@ def open_http_tunnel(sock: socket.socket, proxy: Proxy, host: str, port: int) ->
 def open_socks_tunnel(sock: socket.socket, proxy: Proxy, host: str, port: int) -> None:
     """Turn a connection to a proxy into one to ``host``, with SOCKS 5 (RFC 1928). Raises OSError."""
     _authenticate_socks(sock, proxy)
-    if proxy.scheme == "socks5" and _ip_address(host) is None:
+    if proxy.scheme == "socks5" and parse_address(host) is None:
         host = str(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0][4][0])
     sock.sendall(b"\x05\x01\x00" + _socks_address(host) + struct.pack("!H", port))
     _, code, _, address_type = _receive_exactly(sock, 4)
@@ -193,7 +186,7 @@ def _authenticate_socks(sock: socket.socket, proxy: Proxy) -> None:
 
 
 def _socks_address(host: str) -> bytes:
-    if address := _ip_address(host):
+    if address := parse_address(host):
         return bytes([_SOCKS_IPV4 if address.version == 4 else _SOCKS_IPV6]) + address.packed
     name = host.encode("idna")
     return bytes([_SOCKS_NAME, len(name)]) + name

@@ -9,7 +9,7 @@ from typing import Any
 
 from ko_tui.backend.access.snapshot.saved_values import quote_string
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
 from ko_tui.ovn.packet import MAC, link_local, parse_mac
 
 
@@ -23,7 +23,7 @@ def _show_switches(database: Database, name: str) -> Iterator[str]:
     ports = _by_uuid(database, "Logical_Switch_Port")
     for switch in _named(database, "Logical_Switch", name):
         yield f"switch {switch['_uuid']} ({switch['name']}){_alias(switch, 'neutron:network_name')}"
-        for port in _by_name(_referenced(ports, switch["ports"])):
+        for port in _by_name(referenced_rows(ports, switch["ports"])):
             yield f"    port {port['name']}{_alias(port, 'neutron:port_name')}"
             yield from _field_lines(_switch_port_fields(port))
 
@@ -36,10 +36,10 @@ def _show_routers(database: Database, name: str) -> Iterator[str]:
     has_link_local = [int(part) for part in re.findall(r"\d+", database.version)] >= [7, 4]
     for router in _named(database, "Logical_Router", name):
         yield f"router {router['_uuid']} ({router['name']}){_alias(router, 'neutron:router_name')}"
-        for port in _by_name(_referenced(ports, router["ports"])):
+        for port in _by_name(referenced_rows(ports, router["ports"])):
             yield f"    port {port['name']}"
             yield from _field_lines(_router_port_fields(port, gateways, has_link_local))
-        for nat in _referenced(nats, router.get("nat")):
+        for nat in referenced_rows(nats, router.get("nat")):
             yield f"    nat {nat['_uuid']}"
             yield from _field_lines(_nat_fields(nat))
 
@@ -58,7 +58,7 @@ def _switch_port_fields(port: Row) -> dict[str, Any]:
 
 def _router_port_fields(port: Row, gateways: Mapping[str, Row], has_link_local: bool) -> dict[str, Any]:
     mac = int(parse_mac(port["mac"]).replace(":", ""), 16) if MAC.fullmatch(port["mac"]) else 0
-    chassis = _referenced(gateways, port.get("gateway_chassis"))
+    chassis = referenced_rows(gateways, port.get("gateway_chassis"))
     chassis.sort(key=lambda row: (-row["priority"], str(row["name"])))
     return {
         "mac": f'"{port["mac"]}"',
@@ -90,7 +90,7 @@ def show_southbound(database: Database) -> Iterator[str]:
         yield f"Chassis {quote_string(chassis['name'])}"
         if chassis["hostname"]:
             yield f"    hostname: {quote_string(chassis['hostname'])}"
-        for encap in _referenced(encaps, chassis["encaps"]):
+        for encap in referenced_rows(encaps, chassis["encaps"]):
             yield f"    Encap {quote_string(encap['type'])}"
             yield from _field_lines(_encap_fields(encap))
         for port in sorted(ports_of.get(chassis["_uuid"], ())):
@@ -115,10 +115,6 @@ def _by_name(rows: Sequence[Row]) -> list[Row]:
 
 def _by_uuid(database: Database, table: str) -> dict[str, Row]:
     return {row["_uuid"]: row for row in database.find(table)}
-
-
-def _referenced(rows: Mapping[str, Row], uuids: object) -> list[Row]:
-    return [rows[uuid] for uuid in many(uuids) if uuid in rows]
 
 
 def _field_lines(fields: Mapping[str, Any]) -> Iterator[str]:

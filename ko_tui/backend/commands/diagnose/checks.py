@@ -27,9 +27,10 @@ from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, make_finding, quiet, unread
 from ko_tui.backend.model.state.switch_ports import LIST_INTERFACES
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.logs import node_messages
-from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import join, tr
+from ko_tui.errors import UsageError
+from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 
 DiagnoseScope = Literal["all", "node", "subnet", "IPPorts"]
@@ -179,10 +180,7 @@ def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> 
 
 
 def _most_serious_message(cluster: Cluster, node: str) -> list[Finding]:
-    try:
-        messages = node_messages(cluster, node)
-    except KoError:
-        return []  # this is only a note, and the logs may not be readable or saved
+    messages = read_or((), node_messages, cluster, node)  # the logs may not be readable or saved
     message = next((message for message in messages if message.weight != "info"), None)
     if message is None:
         return []
@@ -199,7 +197,10 @@ def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) ->
         return []
     return [
         make_finding(
-            "interface.errors", "" if leftovers else "ok", about=node, interfaces=_examples(leftovers)
+            "interface.errors",
+            "" if leftovers else "ok",
+            about=node,
+            interfaces=abbreviate(leftovers, MAX_EXAMPLES, "; "),
         )
     ]
 
@@ -218,8 +219,3 @@ def _pod_of(interface: Row) -> str:
     """Return NAMESPACE/POD of an interface; "" if it does not belong to a pod."""
     ids = interface["external_ids"] or {}
     return f"{ids.get('pod_namespace', '')}/{ids['pod_name']}" if ids.get("pod_name") else ""
-
-
-def _examples(texts: Sequence[str]) -> str:
-    omitted = len(texts) - MAX_EXAMPLES
-    return "; ".join(texts[:MAX_EXAMPLES]) + (tr(" and {count} more", count=omitted) if omitted > 0 else "")

@@ -5,8 +5,6 @@ Each pinger connects to the other nodes, their pods, DNS and any given targets (
 
 from __future__ import annotations
 
-import ipaddress
-
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import tool_container
@@ -15,6 +13,7 @@ from ko_tui.backend.access.source import Cancel, ProgramStartError
 from ko_tui.backend.model.finding import Finding, OnFindings, Severity, make_finding, unread
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.util.regex import regex
 
 PINGER = "kube-ovn-pinger"
@@ -92,13 +91,7 @@ def validate_targets(text: str) -> None:
 
 def _is_target(text: str) -> bool:
     match = _TARGET.match(text)
-    if match is None:
-        return False
-    try:
-        ipaddress.ip_address(match[2])
-    except ValueError:
-        return False
-    return 0 < int(match[3]) < 65536
+    return match is not None and is_plain_address(match[2]) and 0 < int(match[3]) < 65536
 
 
 def parse_pinger_output(text: str, exit_code: int | None, node: str) -> list[Finding]:

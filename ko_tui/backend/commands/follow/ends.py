@@ -12,6 +12,7 @@ from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS, KernelCounter, parse_tx_dropped
 from ko_tui.backend.commands.follow.model import (
     ENOUGH,
+    MIN_MTU,
     CapturePoint,
     Gap,
     PacketSizes,
@@ -28,7 +29,6 @@ from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.ovn.packet import Protocol
 
 _VLAN_TAG_BYTES = 4  # by which a veth lets a packet exceed its MTU (is_skb_forwardable in Linux 6.1)
-_MIN_MTU = 576  # bytes that every interface takes (RFC 791)
 _MAX_REPEATED_SHARE = 0.1  # of the packets of a healthy TCP connection
 
 
@@ -205,11 +205,7 @@ def _check_receiving_mtu(
 ) -> Finding | None:
     is_stream = end.path.packet.protocol is Protocol.TCP and not end.path.probe_packets
     most_lost = end.ignored if is_stream else len(end.incoming)  # offloaded packets of any size pass
-    if (
-        not most_lost
-        or max(end.incoming.values()) <= _MIN_MTU
-        or not _has_failed_to_send(end.point, evidence)
-    ):
+    if not most_lost or max(end.incoming.values()) <= MIN_MTU or not _has_failed_to_send(end.point, evidence):
         return None
     links = parse_links(kernel.read(evidence.cluster, "ip", "link", "show") or "")
     mtu = {link.name: link.mtu for link in links}.get(kernel.interface, node_mtu)

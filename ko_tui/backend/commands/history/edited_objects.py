@@ -21,7 +21,7 @@ from ko_tui.backend.commands.history.cause import TERMINATION_SECONDS, with_pods
 from ko_tui.backend.commands.history.past_state import CLOCK_TOLERANCE
 from ko_tui.backend.model.database_log.changes import last_writes
 from ko_tui.backend.model.database_log.log import PROPAGATION_SECONDS
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause
 from ko_tui.ovn.explain.objects import describe_object
@@ -117,12 +117,14 @@ class EditedObjects:
     def _read(self, reference: ObjectRef) -> KubeObject | None:
         key = (reference.kind, reference.path)
         if key not in self._objects:
-            try:
-                self._objects[key] = whole_object(
-                    self._cluster.source, KINDS[reference.kind].resource, reference.namespace, reference.name
-                )
-            except KoError:
-                self._objects[key] = None
+            self._objects[key] = read_or(
+                None,
+                whole_object,
+                self._cluster.source,
+                KINDS[reference.kind].resource,
+                reference.namespace,
+                reference.name,
+            )
         return self._objects[key]
 
 

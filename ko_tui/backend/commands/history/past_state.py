@@ -10,7 +10,8 @@ from ko_tui.backend.access.snapshot.copied_source import CopiedSource
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.backend.model.database_log.files import NoHistory, log_cache_key
 from ko_tui.backend.model.database_log.log import read_database_logs
-from ko_tui.backend.model.database_log.times import cluster_time, parse_time
+from ko_tui.backend.model.database_log.times import parse_time
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
@@ -40,7 +41,7 @@ def cluster_at(cluster: ClusterT, at: str, *, cancel: Cancel | None = None) -> C
         time = north.transactions[north_count - 1].time
         south_count = southbound_count_after(north, south, north_count)
     else:
-        time = _parse_past_time(at, cluster_time(cluster))
+        time = _parse_past_time(at, cluster_now(cluster))
         north_count = north.count_until(time)
         south_count = south.count_until(time)
     if time < (known_from := both_known_from(north, south, time)):

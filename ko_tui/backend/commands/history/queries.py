@@ -23,10 +23,10 @@ from ko_tui.backend.commands.trace.ping_note import note_ping
 from ko_tui.backend.commands.trace.workloads import with_chosen_pods
 from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
 from ko_tui.backend.model.database_log.log import DatabaseLog
-from ko_tui.backend.model.database_log.times import cluster_time
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import NotTraceableError, find_destination, find_endpoint
 from ko_tui.backend.model.names.syntax import from_dns_name, parse_resource
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.i18n import N_, tr
@@ -128,7 +128,7 @@ class Changes(Query[ChangesResult], frozen=True):
                     change_effect(cluster, change, cancel=cancel)
                     for change in counted(changes.listed, N_("Change {done:,} of {count:,}"))
                 ]
-        return ChangesResult.of(changes, log, cluster_time(cluster), effects)
+        return ChangesResult.of(changes, log, cluster_now(cluster), effects)
 
 
 def _check_name(cluster: Cluster, text: str, frontend: Frontend) -> None:
@@ -187,7 +187,7 @@ class When(Query[WhenResult], frozen=True):
             pod=history.log.pod,
             turns=[_state_entry(state) for state in history.states],
             history=history,
-            now=cluster_time(cluster),
+            now=cluster_now(cluster),
             ok=history.works,
             findings=[
                 *history.present_problems,

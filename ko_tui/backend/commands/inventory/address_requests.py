@@ -22,7 +22,7 @@ from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.subnets.counters import check_free
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.addresses import in_networks, parse_networks, split_addresses
+from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_networks, split_addresses
 
 _UNUSABLE_SUBNET = ("not found logical switch", "NoSubnet", "NoAvailableAddress")
 _POINT_TO_POINT = 2  # a network with at most this many addresses has no network and broadcast address
@@ -46,15 +46,6 @@ class _Holder(NamedTuple):
     @property
     def name(self) -> str:
         return self.pod or f"{self.item.kind} {self.item.name}"
-
-
-def is_address(text: str) -> bool:
-    """Return whether a text is one IP address."""
-    try:
-        ip_address(text)
-    except ValueError:
-        return False
-    return True
 
 
 def subnet_obstacles(
@@ -101,7 +92,7 @@ def address_obstacles(
     cluster: Cluster, pod: Pod, subnets: Sequence[Subnet], addresses: str, annotation: str
 ) -> Iterator[Obstacle]:
     """Yield why the fixed addresses in an annotation cannot be assigned. Raises ClusterError."""
-    for address in filter(is_address, split_addresses(addresses)):
+    for address in filter(is_plain_address, split_addresses(addresses)):
         subnet = next((subnet for subnet in subnets if in_networks(address, subnet.cidr_block)), None)
         if subnet is None:
             networks = join(", ", (f"{subnet.name} ({subnet.cidr_block})" for subnet in subnets))
@@ -157,7 +148,7 @@ def _pool_entries(pool: str) -> list[str]:
 
 
 def _why_unusable(entry: str, subnets: Sequence[Subnet], holders: dict[str, _Holder]) -> str:
-    for address in filter(is_address, split_addresses(entry)):
+    for address in filter(is_plain_address, split_addresses(entry)):
         if not any(in_networks(address, subnet.cidr_block) for subnet in subnets):
             return tr("{address} is outside the subnet", address=address)
         if holder := holders.get(str(ip_address(address))):

@@ -34,14 +34,14 @@ from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.listing import list_in_parallel
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import all_endpoints
+from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.state.chassis import node_names
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.objects.references import BrokenReference
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
-from ko_tui.i18n import join, plural, tr
+from ko_tui.i18n import abbreviate, plural, tr
 from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
@@ -339,7 +339,10 @@ def _add_overlaps(subnets: Sequence[tuple[str, MapEntry]], vpcs: Mapping[str, Ma
         others = [subnets[other] for other in other_indexes]
         overlapping_vpcs[vpc].update(other_vpc for other_vpc, _ in others if other_vpc != vpc)
         if siblings := {other.name for other_vpc, other in others if other_vpc == vpc}:
-            text = tr("Overlaps {names} in the same VPC: routes are ambiguous", names=_examples(siblings))
+            text = tr(
+                "Overlaps {names} in the same VPC: routes are ambiguous",
+                names=abbreviate(sorted(siblings), MAX_OVERLAPS_NAMED),
+            )
             subnet.problems.append(_shared(map_problem("overlap.subnet", subnet.name, text), siblings))
     for name, overlapping in overlapping_vpcs.items():
         vpcs[name].problems += _vpc_overlaps(vpcs[name], overlapping)
@@ -348,10 +351,15 @@ def _add_overlaps(subnets: Sequence[tuple[str, MapEntry]], vpcs: Mapping[str, Ma
 def _vpc_overlaps(vpc: MapEntry, overlapping: set[str]) -> Iterator[Finding]:
     peers = {peering.name for peering in vpc.children("peering")}
     if names := overlapping & peers:
-        text = tr("Overlaps VPC {names}, its peer: routes are ambiguous", names=_examples(names))
+        text = tr(
+            "Overlaps VPC {names}, its peer: routes are ambiguous",
+            names=abbreviate(sorted(names), MAX_OVERLAPS_NAMED),
+        )
         yield _shared(map_problem("overlap.peer", vpc.name, text), names)
     if names := overlapping - peers:
-        text = tr("Overlaps VPC {names}: they cannot be peered", names=_examples(names))
+        text = tr(
+            "Overlaps VPC {names}: they cannot be peered", names=abbreviate(sorted(names), MAX_OVERLAPS_NAMED)
+        )
         yield _shared(map_problem("overlap.vpc", vpc.name, text, Severity.INFO), names)
 
 
@@ -376,9 +384,3 @@ def _overlaps(cidr_blocks: Sequence[str]) -> dict[int, set[int]]:
                 overlaps[index].add(other)
                 overlaps[other].add(index)
     return overlaps
-
-
-def _examples(names: set[str]) -> str:
-    first = join(", ", sorted(names)[:MAX_OVERLAPS_NAMED])
-    omitted = len(names) - MAX_OVERLAPS_NAMED
-    return tr("{names} and {count} more", names=first, count=omitted) if omitted > 0 else first

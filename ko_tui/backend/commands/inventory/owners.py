@@ -5,7 +5,6 @@ Sources: kube-ovn pkg/apis/kubeovn/v1; ovn-nb(5), Logical_Router_Port.
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import ClassVar
@@ -25,7 +24,7 @@ from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
-from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.addresses import canonical_address, in_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import MAC, parse_mac, split_port
@@ -115,10 +114,7 @@ def canonical(text: str) -> str:
     """Return an IP address without its port, or a MAC address, in the form of the index; "" for any other text."""
     if MAC.fullmatch(mac := text.replace("-", ":")):
         return parse_mac(mac)
-    try:
-        return str(ipaddress.ip_address(split_port(text)[0]))
-    except ValueError:
-        return ""
+    return canonical_address(split_port(text)[0])
 
 
 def read_index(cluster: Cluster, *, cancel: Cancel | None = None) -> OwnerIndex:

@@ -8,8 +8,8 @@ from ko_tui.backend.access.cluster.pods import CNI
 from ko_tui.backend.access.replicas.database_size import is_large
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.inventory.pod_peers import with_target_backends
-from ko_tui.backend.model.listing import list_in_parallel
 from ko_tui.backend.model.names.lookup import endpoints_on
+from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.ovn.row_names import POLICY_ID_KEYS

@@ -22,7 +22,6 @@ from ko_tui.backend.access.source import NAMESPACES, SUBNETS, NotFoundError
 from ko_tui.backend.commands.inventory.address_requests import (
     Obstacle,
     address_obstacles,
-    is_address,
     mac_obstacles,
     pool_obstacles,
     subnet_obstacles,
@@ -32,7 +31,7 @@ from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.state.pod_annotations import OBJECT_NAME, Attachment, parse_attachments
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import in_networks, split_addresses
+from ko_tui.ovn.addresses import in_networks, is_plain_address, split_addresses
 from ko_tui.util.regex import regex
 
 _MAC = regex(r"(?i)[\da-f]{2}([:-])[\da-f]{2}(?:\1[\da-f]{2}){4}|[\da-f]{4}(?:\.[\da-f]{4}){2}|[\da-f]{12}")
@@ -82,7 +81,7 @@ def unusable_addresses(
     subnet = next((subnet for subnet in subnets if subnet.name == switch), None)
     if subnet is None:
         return
-    for address in filter(is_address, split_addresses(pod.ovn_annotation("ip_address", provider))):
+    for address in filter(is_plain_address, split_addresses(pod.ovn_annotation("ip_address", provider))):
         if not in_networks(address, subnet.cidr_block):
             yield from _foreign_pool(cluster, pod, provider)
         elif (not subnet.vlan or subnet.logical_gateway) and in_networks(address, subnet.gateway):
@@ -140,12 +139,12 @@ def _invalid_annotations(pod: Pod, providers: Sequence[str]) -> Iterator[Obstacl
 
 
 def _are_addresses(text: str) -> bool:
-    return all(map(is_address, text.split(",")))
+    return all(map(is_plain_address, text.split(",")))
 
 
 def _is_pool(text: str) -> bool:
     parts = text.replace(";", ",").split(",")
-    return len(parts) == 1 or all(is_address(part.strip()) for part in parts)
+    return len(parts) == 1 or all(is_plain_address(part.strip()) for part in parts)
 
 
 def _is_number(text: str) -> bool:
@@ -210,7 +209,7 @@ def _allocation_obstacles(
     yield from subnet_obstacles(cluster, subnets, needs_free_address=not addresses)
     if addresses:
         yield from address_obstacles(cluster, pod, subnets, addresses, f"{provider}.kubernetes.io/ip_address")
-    elif is_address(pools.replace(";", ",").partition(",")[0].strip()):
+    elif is_plain_address(pools.replace(";", ",").partition(",")[0].strip()):
         yield from pool_obstacles(cluster, pod, subnets, pools, annotation)
     elif pools:
         for finding in _foreign_pool(cluster, pod, provider):

@@ -29,9 +29,9 @@ from ko_tui.backend.commands.query import Frontend, Query, Result, argument
 from ko_tui.backend.commands.trace.workloads import choose_pod
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import find_subject
-from ko_tui.backend.model.names.optional_reads import list_or_empty
 from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of, parse_resource, split_destination
 from ko_tui.backend.model.state.port_bindings import port_bindings
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, in_ranges, parse_networks, split_addresses
@@ -252,7 +252,7 @@ def _exits(cluster: Cluster, address: str) -> Iterator[VpcExit]:
     """Yield the route to an address in each VPC (ovn-nb(5), Logical_Router_Static_Route)."""
     columns = ("_uuid", "ip_prefix", "nexthop", "policy")
     routes = {row["_uuid"]: row for row in cluster.rows("nb", "Logical_Router_Static_Route", columns).value}
-    nodes = map(node_endpoint, list_or_empty(cluster, NODES))
+    nodes = map(node_endpoint, read_or((), cluster.objects, NODES))
     join_gateways = {gateway for node in nodes for gateway in split_addresses(node.gateway)}
     for router in cluster.rows("nb", "Logical_Router", ("name", "static_routes")).value:
         prefix, hop = _longest_match(

@@ -14,7 +14,7 @@ from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, argum
 from ko_tui.backend.commands.reach.check_files import format_baseline, junit_xml
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.listing import inventory_findings
+from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.paths.reach.baseline import make_baseline
 from ko_tui.backend.paths.reach.connectivity import ConnectivityResult, check_connectivity

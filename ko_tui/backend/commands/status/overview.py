@@ -19,8 +19,8 @@ from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model.database_log.changes import changes_since
-from ko_tui.backend.model.database_log.times import cluster_time
 from ko_tui.backend.model.nodes import CONTROLLER_STATUS, COUNT_FLOWS
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.model.state.members import member_commands
 from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.ovn.explain.changes import ObjectChange
@@ -53,7 +53,7 @@ class RecentChanges(Struct, frozen=True):
 def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
     """Return the state of a cluster with its last traced connections. Raises KoError if it is unreachable."""
     health = None if cluster.is_past else collect_health(cluster, cancel=cancel)
-    return with_last_connections(cluster, Overview(cluster_time(cluster), health, collected=health))
+    return with_last_connections(cluster, Overview(cluster_now(cluster), health, collected=health))
 
 
 def trace_overview(cluster: Cluster, overview: Overview, cancel: Cancel | None = None) -> None:
@@ -81,7 +81,7 @@ def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChange
     """Return the changes up to the time of the cluster. Raises KoError, also if the log is too large."""
     replica = cluster.cache.peek(("replica", "nb")) if cluster.live else None
     last = cluster.cache.peek(_CHANGES_KEY)
-    end = cluster_time(cluster)
+    end = cluster_now(cluster)
     if replica and last and last.value[0] is replica.value.database:  # the status has seen no write since
         _, changes, log = last.value
         end -= replica.age
@@ -91,7 +91,7 @@ def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChange
         if latest and latest.value.size == log.size:  # the log may have made the first copy
             replica = latest
         cluster.cache.put(_CHANGES_KEY, (replica.value.database if replica else None, changes, log))
-        end = cluster_time(cluster)
+        end = cluster_now(cluster)
         if cluster.live and (cached := cluster.cache.peek(("history", "nb"))) is not None:
             end -= cached.age  # later changes have not been read
     # The log covers the time from its start to its end, except for its gaps.

@@ -15,9 +15,9 @@ from ko_tui.backend.access.source import EVENTS
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.state.pod_events import last_network_event
 from ko_tui.backend.model.state.pod_messages import controller_errors, is_failed_attempt
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.difference import Difference, northbound_history
 from ko_tui.backend.network.objects.subject import kubectl_command
-from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import NULL
@@ -182,10 +182,7 @@ def _event(cluster: Cluster, difference: Difference) -> str:
 
 def _last_warning(cluster: Cluster, owner: ObjectRef) -> str:
     selector = f"involvedObject.name={owner.name},involvedObject.kind={owner.kind},type=Warning"
-    try:
-        events = cluster.source.list(EVENTS, namespace=owner.namespace or None, field_selector=selector).items
-    except KoError:
-        return ""  # the event only adds a detail to a finding
+    events = read_or((), cluster.objects, EVENTS, namespace=owner.namespace or None, field_selector=selector)
     return max(events, key=lambda event: event.metadata.creation_timestamp).message if events else ""
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Sequence
-from contextlib import suppress
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS
@@ -14,10 +13,10 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.nodes import CHASSIS_AGE
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.chassis import read_chassis
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.nodes.logs import NodeLogs
-from ko_tui.errors import KoError
 
 
 def node_versions(cluster: Cluster) -> dict[str, Hashable]:
@@ -71,6 +70,5 @@ def faulty_nodes(health: Health) -> set[str]:
 
 
 def _node_pods(cluster: Cluster, *apps: str) -> list[Pod]:
-    with suppress(KoError):  # the query of each node reports this
-        return [Pod(pod) for pod in cluster.app_pods(*apps, max_age=2.0)]
-    return []
+    # The query of each node reports a failure.
+    return [Pod(pod) for pod in read_or((), cluster.app_pods, *apps, max_age=2.0)]

@@ -8,17 +8,17 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.object_cache import whole_object
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.model import NextStep
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.whole import trace_whole_path, with_return_path
-from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol
 from ko_tui.ovn.verdict import Verdict
@@ -35,7 +35,7 @@ def with_name_lookup(
     if not result.plan.request.by_hostname or not _works(result):
         return result
     client = result.plan.client
-    lookup = _trace_lookup(cluster, client, cancel)
+    lookup = read_or(None, _trace_lookup, cluster, client, cancel)
     if lookup is None or lookup.whole.verdict in (Verdict.UNKNOWN, Verdict.CONTROLLER, Verdict.LEFT):
         frontend.note(tr(NOT_CHECKED))
         return result
@@ -59,16 +59,11 @@ def _works(result: TraceResult) -> bool:
 
 
 def _trace_lookup(cluster: Cluster, client: Endpoint, cancel: Cancel) -> TraceResult | None:
-    """Return the trace to the cluster's DNS; None if the client uses another server, or if it cannot be traced."""
-    try:
-        if not _uses_cluster_dns(cluster, client):
-            return None
-        plan = make_plan(cluster, TraceRequest(client.key, _DNS_SERVICE, Protocol.UDP, 53))
-        return with_return_path(cluster, trace_whole_path(cluster, None, plan, cancel=cancel), cancel=cancel)
-    except (ExecCancelledError, RequestCancelledError):
-        raise
-    except KoError:
+    """Return the trace to the cluster's DNS; None if the client uses another server. Raises KoError."""
+    if not _uses_cluster_dns(cluster, client):
         return None
+    plan = make_plan(cluster, TraceRequest(client.key, _DNS_SERVICE, Protocol.UDP, 53))
+    return with_return_path(cluster, trace_whole_path(cluster, None, plan, cancel=cancel), cancel=cancel)
 
 
 def _uses_cluster_dns(cluster: Cluster, client: Endpoint) -> bool:

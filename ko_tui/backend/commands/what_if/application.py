@@ -22,7 +22,7 @@ from ko_tui.backend.commands.what_if.pods import put_virtual_parents
 from ko_tui.backend.commands.what_if.security_groups import put_members
 from ko_tui.backend.commands.what_if.writers import WRITERS
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.listing import list_objects
+from ko_tui.backend.model.findings import known_objects
 from ko_tui.backend.network.policies.workloads import ovn_nics
 from ko_tui.backend.network.writers.manifests import (
     ObjectManifest,
@@ -112,8 +112,8 @@ class Application:
 
     def _namespace_contents(self, namespace: str) -> Iterator[_Step]:
         for kind in _KINDS_WITH_ROWS_IN_NAMESPACES:
-            for item in list_objects(self._cluster, kind, self.findings, namespace=namespace) or ():
-                yield _deletion(kind, item)
+            for item in known_objects(self._cluster, KINDS[kind], self.findings, namespace):
+                yield _deletion(kind, item.raw)
 
     def _record(self, steps: Sequence[_Step]) -> None:
         for step in sorted(steps, key=lambda step: not step.delete):

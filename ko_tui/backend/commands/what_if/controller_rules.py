@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.what_if.api_rules import check_service_ports
-from ko_tui.backend.model.listing import list_objects
 from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.policies.rows import why_ignored
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.manifests import UnsupportedChangeError
@@ -49,7 +50,7 @@ def _check_priority_of_other_kind(context: ValidationContext, kind: str) -> None
     if why_ignored(controller_flags(context.cluster), kind, context.release):
         return
     priority = context.spec["priority"]
-    for other in list_objects(context.cluster, kind, []) or ():
+    for other in read_or((), context.cluster.objects, KINDS[kind].resource):
         if other.spec.get("tier", "Admin") == "Admin" and other.spec.get("priority") == priority.value:
             raise InvalidFieldError(
                 tr(

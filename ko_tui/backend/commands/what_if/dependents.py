@@ -11,11 +11,12 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import service_endpoint
 from ko_tui.backend.access.cluster.label_selectors import selector_matches
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, NotFoundError
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.listing import list_objects
+from ko_tui.backend.model.findings import known_objects
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.model.unread import UnreadError
@@ -50,16 +51,16 @@ def dependent_objects(
             else (flags.enable_anp, direct)
         )
         if relevant and is_enabled is not False:
-            policies = list_objects(cluster, kind, findings) or ()
+            policies = (policy.raw for policy in known_objects(cluster, KINDS[kind], findings))
             yield from (
                 _unchanged(kind, item) for item in policies if _is_affected(cluster, kind, item, relevant)
             )
     pods = [change for change in changes if change.kind == "Pod"]
     if pods and flags.enable_lb is not False:
-        for item in list_objects(cluster, "Service", findings) or ():
-            selection = Pods({"matchLabels": dict(Service(item).selector)}, item.namespace)
-            if Service(item).selector and service_endpoint(item).ips and _differs(cluster, selection, pods):
-                yield _unchanged("Service", item)
+        for service in known_objects(cluster, Service, findings):
+            selection = Pods({"matchLabels": dict(service.selector)}, service.namespace)
+            if service.selector and service_endpoint(service.raw).ips and _differs(cluster, selection, pods):
+                yield _unchanged("Service", service.raw)
 
 
 def _unchanged(kind: str, item: KubeObject) -> ObjectManifest:

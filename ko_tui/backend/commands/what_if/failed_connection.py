@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.listing import list_decoded
+from ko_tui.backend.model.findings import known_objects
 from ko_tui.backend.paths.diagnosis.cause import Blocker
 from ko_tui.backend.paths.reach.network_state import NetworkState
 from ko_tui.backend.paths.reach.result import Reach
@@ -32,4 +32,4 @@ class FailedConnection(Struct, frozen=True):
 
     def objects(self, kind: type[ObjectT]) -> dict[str, ObjectT]:
         """Return the objects of a kind by their keys; none if they cannot be listed."""
-        return {item.key: item for item in list_decoded(self.cluster, kind, self.findings)}
+        return {item.key: item for item in known_objects(self.cluster, kind, self.findings)}

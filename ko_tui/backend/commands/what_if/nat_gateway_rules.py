@@ -14,7 +14,7 @@ from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP, IptablesRule, 
 from ko_tui.backend.access.kinds.registry import GATEWAY_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.model.listing import list_decoded
+from ko_tui.backend.model.findings import known_objects
 from ko_tui.backend.network.writers.ipam import allocate, chosen_address_note, objects_of
 from ko_tui.backend.network.writers.manifest_fields import ManifestField
 from ko_tui.backend.network.writers.manifests import ObjectManifest
@@ -68,7 +68,7 @@ def complete_gateway_rule(context: ValidationContext) -> ObjectManifest:
 def put_gateway_rule(cluster: Cluster, rule: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Note which pods a rule applies to. The comparison reads the rules from the changed objects."""
     item = IptablesRule(rule.as_object())
-    gateways = list_decoded(cluster, VpcNatGateway, transaction.findings)
+    gateways = known_objects(cluster, VpcNatGateway, transaction.findings)
     vpc = {gateway.name: gateway.vpc for gateway in gateways}.get(item.status.gateway)
     internal = item.internal_side
     pods = [

@@ -279,11 +279,7 @@ def _is_bound(subnet: Subnet, namespace: KubeObject) -> bool:
 
 
 def _check_fixed_address(address: str, subnet: Subnet, taken: set[str]) -> None:
-    try:
-        is_inside = in_networks(address, subnet.cidr_block)
-    except ValueError:
-        is_inside = False
-    if not is_inside:
+    if not in_networks(address, subnet.cidr_block):
         raise _NoNetworkError(tr("{address} is not in Subnet {name}", address=address, name=subnet.name))
     if address in taken or address in split_addresses(subnet.gateway):
         raise _NoNetworkError(tr("{address} is in use", address=address))

@@ -18,7 +18,7 @@ from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.nat_rules import referenced
 from ko_tui.backend.network.writers.northbound import VENDOR_IDS, NorthboundTransaction
-from ko_tui.backend.network.writers.reconciliation import Reconciliation, dotted, reconciling, stand_in_mac
+from ko_tui.backend.network.writers.reconciliation import Reconciliation, reconciling, stand_in_mac
 from ko_tui.backend.network.writers.subnet_options import set_virtual_parents
 from ko_tui.backend.network.writers.topology_rows import (
     ROUTER_PORT,
@@ -31,6 +31,7 @@ from ko_tui.backend.network.writers.topology_rows import (
 from ko_tui.backend.network.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_range
+from ko_tui.ovn.row_names import match_name
 
 _FOR_LOAD_BALANCER = "switch_lb_vip"
 _FOR_HOST = "kube_host_vm_vip"
@@ -144,14 +145,14 @@ def put_ip_pool(cluster: Cluster, pool: ObjectManifest, transaction: NorthboundT
             if len({":" in address for address in addresses}) > 1:
                 raise InvalidFieldError(tr("an address set cannot have both IPv4 and IPv6 addresses"))
             ids = {**VENDOR_IDS, "ippool": pool.name}
-            work.draft.ensure("Address_Set", dotted(pool.name), external_ids=ids)["addresses"] = addresses
+            work.draft.ensure("Address_Set", match_name(pool.name), external_ids=ids)["addresses"] = addresses
 
 
 def delete_ip_pool(cluster: Cluster, pool: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Remove the address set of a pool."""
     if transaction.release >= (1, 15):
         with reconciling(cluster, pool, transaction) as work:
-            work.draft.delete(work.draft.named("Address_Set", dotted(pool.name)))
+            work.draft.delete(work.draft.named("Address_Set", match_name(pool.name)))
 
 
 def _as_cidrs(entry: str) -> Iterator[str]:

@@ -23,6 +23,7 @@ from ko_tui.backend.commands.what_if.plan import ChangePlan, plan_change
 from ko_tui.backend.commands.what_if.switch_lb_rules import rule_services
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.state.controller import controller_release
+from ko_tui.backend.model.state.northd import northd_version
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.notes import install_notes
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
@@ -123,9 +124,7 @@ def try_change(
 
 def _release_notes(cluster: Cluster, used: str) -> list[str]:
     """Return a note if ``used``, the release of the copy's ovn-northd, is not that of the cluster."""
-    rows = cluster.rows("sb", "SB_Global", ("options",)).value
-    options = rows[0]["options"] if rows else None
-    running = str((options or {}).get("northd_internal_version", "")).split("-")[0]
+    running = northd_version(cluster)
     if not running or not used or running.split(".")[:2] == used.split(".")[:2]:
         return []
     return [

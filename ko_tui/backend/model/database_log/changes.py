@@ -19,12 +19,14 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.services import Service, SwitchLBRule
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
-from ko_tui.backend.access.source import NAMESPACES, PODS, SERVICES, Cancel
+from ko_tui.backend.access.source import NAMESPACES, PODS, Cancel
 from ko_tui.backend.model.database_log.log import PROPAGATION_SECONDS, DatabaseLog, read_database_log
-from ko_tui.backend.model.database_log.times import cluster_time, parse_time
+from ko_tui.backend.model.database_log.times import parse_time
+from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_source
-from ko_tui.backend.model.names.optional_reads import exists
 from ko_tui.backend.model.names.syntax import parse_resource, split_destination
+from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import split_list
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes
@@ -55,7 +57,7 @@ def changes_since(
     pods and learned MAC addresses. With a ``limit`` on the log's size in MB this is a quick summary: the southbound log
     is not read, and only the newest change names its writer. Raises what :func:`read_database_log` raises.
     """
-    start = parse_time(since, cluster_time(cluster)) if since else 0.0
+    start = parse_time(since, cluster_now(cluster)) if since else 0.0
     log = read_database_log(cluster, "nb", limit=limit, cancel=cancel)
     if start:
         log = replace(log, history=log.history.after(start))
@@ -84,10 +86,7 @@ def in_namespace(changes: Sequence[ObjectChange], namespace: str) -> list[Object
 
 def service_refs(cluster: Cluster) -> dict[str, ObjectRef]:
     """Return the Services by their cluster and external IPs; none if they cannot be listed."""
-    try:
-        services = [Service(item) for item in cluster.source.list(SERVICES).items]
-    except KoError:  # their changes are then listed under their Vpc
-        return {}
+    services = read_or((), list_optional, cluster, Service)  # or their changes are listed under their Vpc
     return {
         address: ObjectRef("Service", service.name, namespace=service.namespace)
         for service in services
@@ -101,10 +100,7 @@ def rule_lookup(cluster: Cluster) -> RuleLookup:
 
 
 def _rule_refs(cluster: Cluster, kind: str) -> dict[str, ObjectRef]:
-    try:
-        rules = list(map(KINDS[kind], cluster.source.list(KINDS[kind].resource).items))
-    except KoError:  # their changes are then listed under their Vpc or pod
-        return {}
+    rules = read_or((), list_optional, cluster, KINDS[kind])  # or they are listed under their Vpc or pod
     users = Counter(key for rule in rules for key in _rule_addresses(rule))  # VPCs may use the same addresses
     return {
         key: ObjectRef(kind, rule.name) for rule in rules for key in _rule_addresses(rule) if users[key] == 1
@@ -122,7 +118,7 @@ def _qualified(cluster: Cluster, text: str) -> str:
     if "." in text and not is_address(text):
         text = split_destination(text)[0]
         name, _, namespace = text.partition(".")
-        if "/" not in text and namespace and exists(cluster, NAMESPACES, "", namespace):
+        if "/" not in text and namespace and read_or(None, cluster.source.get, NAMESPACES, "", namespace):
             return f"{namespace}/{name}"
     resource = parse_resource(text, cluster.default_namespace)
     if resource is None or resource.kind == "Node":

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.model.database_log.log import read_database_log
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.util.regex import regex
 
@@ -24,10 +24,7 @@ def flow_since(cluster: Cluster, uuid: str) -> tuple[float, bool]:
 
     ``uuid`` is the first digits of the flow's UUID. The time is 0.0 if it is not known, as in strict mode.
     """
-    try:
-        return _search_copied_file(cluster, uuid) if cluster.live else _search_saved_log(cluster, uuid)
-    except KoError:
-        return _UNKNOWN
+    return read_or(_UNKNOWN, _search_copied_file if cluster.live else _search_saved_log, cluster, uuid)
 
 
 def _search_saved_log(cluster: Cluster, uuid: str) -> tuple[float, bool]:

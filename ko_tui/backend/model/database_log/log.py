@@ -18,7 +18,7 @@ from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName, datab
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.database_log.consistency import is_far_from_saved
 from ko_tui.backend.model.database_log.files import NoHistory, fetch_log, log_cache_key, prefer_longest_log
-from ko_tui.backend.model.database_log.times import cluster_time
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
@@ -56,7 +56,7 @@ def read_database_log(
             log = _read_local_file(cluster, database, path)
         else:
             log = _read_member_file(cluster, database, limit, cancel)
-        for snapshot in sorted(cluster.earlier_snapshots, key=cluster_time, reverse=True):
+        for snapshot in sorted(cluster.earlier_snapshots, key=cluster_now, reverse=True):
             log = replace(log, history=_prepend(snapshot, cluster, database, log.history))
         return log
 
@@ -126,12 +126,12 @@ def _prepend(snapshot: Cluster, cluster: Cluster, database: DatabaseName, histor
     older = read_database_log(snapshot, database, limit=inf).history.committed()
     # The UUID of the one row in NB_Global or SB_Global identifies the database.
     roots = {uuid for part in (older, history) for uuid in part.at(1).table(f"{database.upper()}_Global")}
-    if len(roots) > 1 or cluster_time(snapshot) > cluster_time(cluster):
+    if len(roots) > 1 or cluster_now(snapshot) > cluster_now(cluster):
         raise NoHistory(
             tr("{name} is not an earlier snapshot of these databases.", name=snapshot.info.label),
             tr("--history accepts only older snapshots of the same cluster."),
         )
-    return older.continued(cluster_time(snapshot), history)
+    return older.continued(cluster_now(snapshot), history)
 
 
 def _verified(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> DatabaseLog:

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import time
 from datetime import datetime, timedelta
 
-from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
@@ -13,13 +11,6 @@ from ko_tui.util.regex import regex
 _SECONDS_PER_UNIT = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _DURATION = regex(r"(\d+(?:\.\d+)?)([smhd])")
 _TIME_OF_DAY = regex(r"\d{1,2}:\d\d(?::\d\d)?")
-
-
-def cluster_time(cluster: Cluster) -> float:
-    """Return the Unix time by the cluster's clock; for a saved cluster, the time when it was saved."""
-    if cluster.info.taken_at:
-        return datetime.fromisoformat(cluster.info.taken_at).timestamp()
-    return time.time() + cluster.source.clock_ahead
 
 
 def parse_time(text: str, now: float) -> float:

@@ -13,6 +13,8 @@ from ko_tui.backend.model.flows.logical import cookie_of, datapaths, flow_rows
 from ko_tui.backend.model.flows.owners import OWNER_AGE, NorthboundRows, flow_objects
 from ko_tui.backend.model.names.port_group_owners import policy_port_groups
 from ko_tui.backend.model.names.trace_names import trace_names
+from ko_tui.backend.model.state.northd import northd_version
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label
 from ko_tui.ovn.explain.row_owners import find_owner
@@ -45,12 +47,9 @@ def resolve_names(cluster: Cluster, text: str) -> ResolvedNames:
 
 
 def _resolve(cluster: Cluster, text: str) -> ResolvedNames:
-    version = None
     names = None
     objects = {}
-    with suppress(KoError):  # the release is then inferred from the text
-        for row in cluster.rows("sb", "SB_Global", ("options",), max_age=OWNER_AGE).value:
-            version = known_release((row["options"] or {}).get("northd_internal_version", ""))
+    version = known_release(read_or("", northd_version, cluster))  # or it is inferred from the text
     with suppress(KoError):  # the objects that were found before the error are kept
         names = trace_names(cluster.inventory().endpoints)
         names = replace(names, port_groups={**policy_port_groups(cluster, text), **names.port_groups})

@@ -26,13 +26,13 @@ from ko_tui.backend.access.source import (
     UnknownNameError,
 )
 from ko_tui.backend.model.names.name_suggestions import node_not_found, suggest_service
-from ko_tui.backend.model.names.optional_reads import list_or_empty
 from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.pod_lookup import pod_by_name, pod_by_prefix, pod_not_found, workload_pods
 from ko_tui.backend.model.names.syntax import ResourceName, from_dns_name, parse_pod_hostname, parse_resource
 from ko_tui.backend.model.names.trace_names import object_of, trace_names, with_lookups
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.model.state.port_bindings import port_bindings
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
@@ -118,7 +118,7 @@ def check_port(printed: str) -> None:
 def pods_of(cluster: Cluster, namespace: str) -> list[Endpoint]:
     """Return the NICs of the pods in a namespace, or in all for ""."""
     pods = cluster.cache.get(
-        ("pods of", namespace), lambda: list_or_empty(cluster, PODS, namespace=namespace or None)
+        ("pods of", namespace), lambda: read_or((), cluster.objects, PODS, namespace=namespace or None)
     )
     return [nic for pod in pods.value for nic in pod_endpoints(pod) if nic.lsp]
 
@@ -188,9 +188,8 @@ def endpoint_of_port(cluster: Cluster, port: str) -> Endpoint | None:
     owner = pod_of_port(port)
     if owner is None:
         return None
-    with suppress(KoError):  # the owner is only a guess from the port's name
-        return find_endpoint(cluster, "@".join(filter(None, (owner.path, owner.detail))), "")
-    return None
+    # The owner is only a guess from the port's name.
+    return read_or(None, find_endpoint, cluster, "@".join(filter(None, (owner.path, owner.detail))), "")
 
 
 def owner_of_port(cluster: Cluster, port: str, datapaths: Collection[str] = ()) -> ObjectRef | None:
@@ -348,7 +347,7 @@ def _services_that_may_have(cluster: Cluster, address: str) -> Iterator[KubeObje
             )
             if is_outside:
                 return
-    yield from list_or_empty(cluster, SERVICES)
+    yield from read_or((), cluster.objects, SERVICES)
 
 
 def _bound_endpoint(cluster: Cluster, text: str, namespace: str) -> Endpoint:
@@ -421,7 +420,7 @@ def owner_of_address(cluster: Cluster, address: str, namespace: str = "") -> End
 
 def owners_of_address(cluster: Cluster, address: str, namespace: str) -> list[Endpoint]:
     """Return all running pods that have ``address``, those in ``namespace`` first."""
-    pods = list_or_empty(cluster, PODS, field_selector=f"status.podIP={address}")
+    pods = read_or((), cluster.objects, PODS, field_selector=f"status.podIP={address}")
     nics = [nic for pod in pods for nic in nics_at_the_time(cluster, pod)]
     if not nics and ":" in address:
         nics = nics_by_port_binding(cluster, {address})

@@ -19,8 +19,8 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     UnknownNameError,
 )
-from ko_tui.backend.model.names.optional_reads import exists, list_or_empty
 from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS, describing_command, kind_of
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
@@ -50,7 +50,7 @@ def suggest_service(cluster: Cluster, namespace: str, name: str) -> str:
 
 def node_not_found(cluster: Cluster, name: str, prefix: str = "") -> UnknownNameError:
     """Return the error for a name that no node has. The suggested name starts with ``prefix``."""
-    nodes = [node.name for node in list_or_empty(cluster, NODES)]
+    nodes = [node.name for node in read_or((), cluster.objects, NODES)]
     similar = next((node for node in nodes if name in node), "") or most_similar(name, nodes)
     advice = did_you_mean(similar and prefix + similar) or tr("To list the nodes: kubectl get nodes")
     return UnknownNameError(tr("Node {name!r} not found.", name=name), advice)
@@ -68,7 +68,7 @@ def require_node(cluster: Cluster, name: str) -> None:
 
 def similar_namespace(cluster: Cluster, name: str) -> str:
     """Return the namespace with the most similar name, which may be ``name`` itself; "" if none is similar."""
-    return most_similar(name, [item.name for item in list_or_empty(cluster, NAMESPACES)])
+    return most_similar(name, [item.name for item in read_or((), cluster.objects, NAMESPACES)])
 
 
 def _alternatives(cluster: Cluster, namespace: str, name: str) -> Iterator[str]:
@@ -80,26 +80,28 @@ def _alternatives(cluster: Cluster, namespace: str, name: str) -> Iterator[str]:
         if not namespace:  # a host outside the cluster
             return
         if len(labels) == 2:
-            yield f"{namespace}/{name}" if exists(cluster, PODS, namespace, name) else ""
+            yield f"{namespace}/{name}" if read_or(None, cluster.source.get, PODS, namespace, name) else ""
             yield _similar_service(cluster, namespace, name)
     same_name = f"metadata.name={name}"
-    yield from (pod.key for pod in list_or_empty(cluster, PODS, field_selector=same_name))
+    yield from (pod.key for pod in read_or((), cluster.objects, PODS, field_selector=same_name))
     for alias, resource in _WORKLOADS.items():
-        workloads = list_or_empty(cluster, resource, field_selector=same_name)
+        workloads = read_or((), cluster.objects, resource, field_selector=same_name)
         yield from (f"{alias}/{item.key}" for item in workloads if Workload(item).spec.replicas != 0)
-    yield from (f"svc/{item.key}" for item in list_or_empty(cluster, SERVICES, field_selector=same_name))
-    if not exists(cluster, NAMESPACES, "", namespace):
+    yield from (
+        f"svc/{item.key}" for item in read_or((), cluster.objects, SERVICES, field_selector=same_name)
+    )
+    if not read_or(None, cluster.source.get, NAMESPACES, "", namespace):
         namespace = similar_namespace(cluster, namespace) or namespace
-    yield _similar_key(name, _pod_keys(list_or_empty(cluster, PODS, namespace=namespace)))
-    yield _similar_key(name, _service_keys(list_or_empty(cluster, SERVICES, namespace=namespace)))
+    yield _similar_key(name, _pod_keys(read_or((), cluster.objects, PODS, namespace=namespace)))
+    yield _similar_key(name, _service_keys(read_or((), cluster.objects, SERVICES, namespace=namespace)))
     if not cluster.live:
-        yield _similar_key(name, _pod_keys(list_or_empty(cluster, PODS)))
+        yield _similar_key(name, _pod_keys(read_or((), cluster.objects, PODS)))
 
 
 def _similar_service(cluster: Cluster, namespace: str, name: str) -> str:
-    services = list_or_empty(cluster, SERVICES, field_selector=f"metadata.name={name}")
+    services = read_or((), cluster.objects, SERVICES, field_selector=f"metadata.name={name}")
     return _similar_key(
-        name, _service_keys(services or list_or_empty(cluster, SERVICES, namespace=namespace))
+        name, _service_keys(services or read_or((), cluster.objects, SERVICES, namespace=namespace))
     )
 
 

@@ -10,9 +10,9 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, NotFoundError, UnknownNameError
 from ko_tui.backend.model.names.name_suggestions import suggest_pod
-from ko_tui.backend.model.names.optional_reads import exists, list_or_empty
 from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.syntax import WORKLOADS, ResourceName, is_abbreviation, parse_resource
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 
@@ -87,7 +87,7 @@ def _suggest_unowned(pods: Sequence[KubeObject], workload: ResourceName) -> str:
 def _is_pod_key(cluster: Cluster, path: str) -> bool:
     """Return whether the first part of a path is a namespace, although it looks like a kind, such as ``jobs``."""
     namespace, _, name = path.partition("/")
-    return "/" not in name and exists(cluster, PODS, namespace, name)
+    return "/" not in name and read_or(None, cluster.source.get, PODS, namespace, name) is not None
 
 
 def _is_owned_by(pod: KubeObject, workload: ResourceName) -> bool:
@@ -98,7 +98,7 @@ def _is_owned_by(pod: KubeObject, workload: ResourceName) -> bool:
 
 
 def _has_ended(pod: KubeObject) -> bool:
-    return Pod(pod).phase in ("Succeeded", "Failed") or Pod(pod).is_terminating
+    return Pod(pod).has_ended or pod.is_terminating
 
 
 def _ambiguous(namespace: str, prefix: str, pods: Sequence[KubeObject]) -> UsageError:
@@ -139,6 +139,8 @@ def _main_nic(nics: Sequence[Endpoint]) -> Endpoint:
 
 def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]:
     """Return the NICs of a KubeVirt VM: those of its virt-launcher pod that runs, or else of one that starts."""
-    pods = list_or_empty(cluster, PODS, namespace=namespace, label_selector=f"vm.kubevirt.io/name={name}")
+    pods = read_or(
+        (), cluster.objects, PODS, namespace=namespace, label_selector=f"vm.kubevirt.io/name={name}"
+    )
     launchers = (pod for phase in ("Running", "Pending") for pod in pods if Pod(pod).phase == phase)
     return next((nics_at_the_time(cluster, pod) for pod in launchers), [])

@@ -8,6 +8,7 @@ from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.explain.row_owners import describe_row
@@ -46,10 +47,7 @@ def objects_by_port_group(
 
 
 def _list_by_port_group(cluster: Cluster, kind: str, namespace: str | None) -> dict[str, ObjectRef]:
-    try:
-        items = cluster.source.list(KINDS[kind].resource, namespace=namespace).items
-    except KoError:
-        return {}
+    items = read_or((), cluster.objects, KINDS[kind].resource, namespace=namespace)
     return {
         port_group_of(kind, item.namespace, item.name): ObjectRef(kind, item.name, namespace=item.namespace)
         for item in items

@@ -24,11 +24,6 @@ def seconds_since(cluster: Cluster, timestamp: str) -> float:
     return max(0.0, cluster_now(cluster) - datetime.fromisoformat(timestamp).timestamp())
 
 
-def is_recent(cluster: Cluster, timestamp: str) -> bool:
-    """Return whether Kube-OVN may still be handling a change that was made at ``timestamp``. Never in a snapshot."""
-    return cluster.live and bool(timestamp) and seconds_since(cluster, timestamp) < STARTUP_SECONDS
-
-
 def scheduled_seconds(cluster: Cluster, pod: Pod) -> float:
     """Return for how many seconds a pod has been on its node; 0 if that is unknown."""
     scheduled = pod.condition("PodScheduled")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.versions import DEFAULT, OvnVersion, nearest
 from ko_tui.util.regex import regex
@@ -22,18 +22,20 @@ def northd_options(cluster: Cluster) -> Mapping[str, str]:
     return (rows[0]["options"] or {}) if rows else {}
 
 
+def northd_version(cluster: Cluster) -> str:
+    """Return the version that ovn-northd has recorded, such as ``25.03.1``, or "". Raises ClusterError."""
+    return northd_options(cluster).get("northd_internal_version", "").partition("-")[0]
+
+
 def northd_release(cluster: Cluster) -> tuple[int, int]:
     """Return the release of ovn-northd, such as (25, 3); (0, 0) if it has not recorded it. Raises ClusterError."""
-    release = _RELEASE.match(northd_options(cluster).get("northd_internal_version", ""))
+    release = _RELEASE.match(northd_version(cluster))
     return (int(release[1]), int(release[2])) if release else (0, 0)
 
 
 def ovn_version(cluster: Cluster, otherwise: OvnVersion = DEFAULT) -> OvnVersion:
     """Return the known release that is nearest to that of ovn-northd; ``otherwise`` if that cannot be read."""
-    try:
-        internal = northd_options(cluster).get("northd_internal_version", "")
-    except KoError:
-        return otherwise
+    internal = read_or("", northd_version, cluster)
     return nearest(internal) if internal else otherwise
 
 

@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.state.pod_events import last_network_event
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
@@ -96,10 +97,7 @@ def controller_errors(cluster: Cluster) -> Sequence[str]:
     """Return the messages of the controller's recent errors, oldest first; none if its logs cannot be read."""
 
     def read() -> list[str]:
-        try:
-            containers = [tool_container(pod, CONTROLLER) for pod in cluster.app_pods(CONTROLLER)]
-        except KoError:
-            return []
+        containers = [tool_container(pod, CONTROLLER) for pod in read_or((), cluster.app_pods, CONTROLLER)]
         lines = (line for container in containers for line in log_tail(cluster, container).splitlines())
         return [match[1] for line in sorted(lines) if (match := _ERROR_MESSAGE.match(line))]
 
@@ -108,7 +106,5 @@ def controller_errors(cluster: Cluster) -> Sequence[str]:
 
 def log_tail(cluster: Cluster, pod: PodRef, *, timestamps: bool = False) -> str:
     """Return the last lines of a container's log; "" if it cannot be read."""
-    try:
-        return cluster.source.logs(pod, tail=LOG_LINES, timestamps=timestamps).decode("utf-8", "replace")
-    except KoError:
-        return ""  # a log only adds a detail to a step that has already failed
+    log = read_or(b"", cluster.source.logs, pod, tail=LOG_LINES, timestamps=timestamps)
+    return log.decode("utf-8", "replace")

@@ -12,10 +12,10 @@ from typing import NamedTuple
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.catalog import text_for
-from ko_tui.ovn.address_columns import is_plain_address, is_route_hop
-from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.ovn.address_columns import is_route_hop
+from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_networks
 from ko_tui.ovn.explain.model import ExplainedStage
-from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
 
 MAX_AGE = 60.0  # seconds
 NODE_PRIORITY = 30000  # of the policies for the addresses of nodes
@@ -114,9 +114,9 @@ def _find_unused(cluster: Cluster) -> Iterator[UnusedRoute]:
     attached_ports = {(row["options"] or {}).get("router-port") for row in peers}
     sessions_up = {uuid for uuid, row in sessions.items() if row["status"] == "up"}
     for row in routers:
-        router = _router(str(row["name"]), _referenced(ports, row["ports"]), attached_ports)
-        yield from _unused_static_routes(router, _referenced(routes, row["static_routes"]), sessions_up)
-        yield from _unused_policies(router, _referenced(policies, row["policies"]))
+        router = _router(str(row["name"]), referenced_rows(ports, row["ports"]), attached_ports)
+        yield from _unused_static_routes(router, referenced_rows(routes, row["static_routes"]), sessions_up)
+        yield from _unused_policies(router, referenced_rows(policies, row["policies"]))
 
 
 def looping_policies(cluster: Cluster) -> Iterator[LoopingPolicy]:
@@ -127,16 +127,12 @@ def looping_policies(cluster: Cluster) -> Iterator[LoopingPolicy]:
     policies, ports = ({row["_uuid"]: row for row in rows} for rows in (policy_rows, port_rows))
     for router in routers:
         networks = (
-            network for port in _referenced(ports, router["ports"]) for network in many(port["networks"])
+            network for port in referenced_rows(ports, router["ports"]) for network in many(port["networks"])
         )
         own = {network.partition("/")[0] for network in networks}
-        for policy in _referenced(policies, router["policies"]):
+        for policy in referenced_rows(policies, router["policies"]):
             for hop in sorted(own.intersection(many(policy["nexthops"]))):
                 yield LoopingPolicy(str(router["name"]), str(policy["match"]), hop, int(policy["priority"]))
-
-
-def _referenced(rows: Mapping[str, Row], uuids: object) -> list[Row]:
-    return [rows[uuid] for uuid in many(uuids) if uuid in rows]
 
 
 def _router(name: str, ports: Sequence[Row], attached_ports: Container[object]) -> _Router:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 
 from ko_tui.backend.access.cluster.pods import CENTRAL
-from ko_tui.backend.model.facts import read_or
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import unready_nodes
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace, known_members
 from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
 from ko_tui.backend.network.control_plane.outage import ComponentProblem, has_outage

@@ -163,8 +163,5 @@ def _networks(port: PortBinding, hop: str) -> list[str]:
 def _source_in_other_network(port: PortBinding | None, hop: str) -> str:
     """Return the port's first network, from which ovn-controller sends, if the next hop is in a later one."""
     networks = _networks(port, hop) if port else []
-    try:
-        containing = [network for network in networks if in_networks(hop, network)]
-    except ValueError:  # the column takes any text
-        return ""
+    containing = [network for network in networks if in_networks(hop, network)]
     return networks[0] if containing and networks[0] not in containing else ""

@@ -32,7 +32,8 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, Cancel, NotInSnapshotError, ProgramStartError
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.state.routes import interface_by_routes, parse_links, route_to
-from ko_tui.errors import ClusterError, KoError
+from ko_tui.backend.model.unread import read_or
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.output.nat_rules import NatPacket, NatRule, read_rules, read_shared_rules, translating_rule
@@ -368,13 +369,13 @@ def find_dnat_object(cluster: Cluster, flow: NatPacket) -> tuple[str, str] | Non
     """Return kind and name of the object that requests a DNAT rule for a packet."""
     eips = {
         eip.name
-        for eip in _readable(cluster, IptablesEIP)
+        for eip in read_or((), _listed, cluster, IptablesEIP)
         if flow.destination in (eip.status.ip, eip.spec.v4_ip)
     }
-    for dnat in _readable(cluster, IptablesDnatRule):
+    for dnat in read_or((), _listed, cluster, IptablesDnatRule):
         if dnat.eip in eips and _external_port(dnat) == (flow.protocol, str(flow.port)):
             return dnat.kind, dnat.name
-    for fip in _readable(cluster, IptablesFIPRule):
+    for fip in read_or((), _listed, cluster, IptablesFIPRule):
         if fip.eip in eips:
             return fip.kind, fip.name
     return None
@@ -394,9 +395,3 @@ def find_source_object(model: Model, gateway: GatewayPass) -> tuple[str, str] | 
         if is_own and in_networks(gateway.flow.source, rule.internal_side):
             return rule.kind, rule.name
     return None
-
-
-def _readable(cluster: Cluster, kind: type[ObjectT]) -> list[ObjectT]:
-    with suppress(ClusterError):  # the objects only decide the advice
-        return _listed(cluster, kind)
-    return []

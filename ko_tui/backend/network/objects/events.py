@@ -17,7 +17,7 @@ from ko_tui.backend.model.ages import is_within
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.readiness import is_unready
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, kubectl_command
@@ -130,9 +130,7 @@ def _known_objects(model: Model) -> Iterator[TypedObject]:
 
 
 def _has_webhook(model: Model) -> bool:
-    with suppress(UnreadError):
-        return bool(model.lookup(_WEBHOOKS, None))
-    return False
+    return bool(read_or((), model.lookup, _WEBHOOKS, None))
 
 
 def _was_edited(model: Model, seconds: float) -> bool:

@@ -16,6 +16,7 @@ from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.model.unread import UnreadError
@@ -195,12 +196,9 @@ def _select_namespaces(model: Model, namespace_selector: bytes) -> frozenset[str
     )
 
 
+@derived
 def pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
     """Return the NICs of a pod that have a logical port and an address."""
-    return model.shared(_pod_nics, key)
-
-
-def _pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
     pod = model.object(Pod, key)
     return ovn_nics(pod) if pod else ()
 

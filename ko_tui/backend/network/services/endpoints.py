@@ -75,7 +75,7 @@ def _backends(cluster: Cluster, service: Endpoint) -> list[Backend]:
     if service.kind != "service":
         return []
     try:
-        return list(backends_in(_slices(cluster, service.namespace, service.name, SLICES_AGE)))
+        return list(backends_in(service_slices(cluster, service.namespace, service.name)))
     except KoError:  # optional: these only name the backends, which a trace takes from OVN
         return []
 
@@ -84,7 +84,7 @@ def ready_endpoints(
     cluster: Cluster, service: Endpoint, port_name: str, family: int = 0
 ) -> list[ReadyEndpoint]:
     """Return the endpoints that a proxy uses for a port of a Service, sorted. Raises ClusterError."""
-    slices = _slices(cluster, service.namespace, service.name, SLICES_AGE)
+    slices = service_slices(cluster, service.namespace, service.name)
     endpoints = {
         ReadyEndpoint(with_port(backend.address, backend.ports[port_name]), backend.pod, backend.node)
         for backend in proxy_backends(backends_in(slices), port_name, family)
@@ -94,7 +94,7 @@ def ready_endpoints(
 
 def lacks_ready_endpoint(cluster: Cluster, service: Endpoint, port_name: str, family: int = 0) -> bool:
     """Return whether a Service has EndpointSlices, and no ready endpoint for a port in them. Raises ClusterError."""
-    has_slices = bool(_slices(cluster, service.namespace, service.name, SLICES_AGE))
+    has_slices = bool(service_slices(cluster, service.namespace, service.name))
     return has_slices and not ready_endpoints(cluster, service, port_name, family)
 
 
@@ -106,7 +106,7 @@ def current_endpoints(
     Each address also appears with the port "", which matches a backend without a port.
     """
     endpoints: set[tuple[str, str]] = set()
-    for endpoint_slice in _slices(cluster, namespace, name, max_age):
+    for endpoint_slice in service_slices(cluster, namespace, name, max_age):
         backends = list(backends_in([endpoint_slice]))
         ports = {str(port) for backend in backends for port in backend.ports.values()}
         addresses = [backend.address for backend in backends] + _attachment_addresses(
@@ -139,7 +139,11 @@ def stale_endpoints(cluster: Cluster, namespace: str, name: str, endpoints: Iter
     return stale
 
 
-def _slices(cluster: Cluster, namespace: str, name: str, max_age: float) -> Sequence[KubeObject]:
+def service_slices(
+    cluster: Cluster, namespace: str, name: str, max_age: float = SLICES_AGE
+) -> Sequence[KubeObject]:
+    """Return the EndpointSlices of a Service. Raises ClusterError."""
+
     def fetch() -> Sequence[KubeObject]:
         selector = f"{SERVICE_NAME_LABEL}={name}"
         return cluster.source.list(ENDPOINT_SLICES, namespace=namespace, label_selector=selector).items

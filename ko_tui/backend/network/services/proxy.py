@@ -20,9 +20,9 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError
 from ko_tui.backend.model.names.lookup import find_endpoint, known_port, service_ports
-from ko_tui.backend.model.names.optional_reads import list_or_empty
 from ko_tui.backend.model.state.controller import FLAGS_AGE, controller_flags
 from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import SLICES_AGE, ReadyEndpoint, ready_endpoints
 from ko_tui.ovn.packet import Packet
 
@@ -65,7 +65,8 @@ def installed_proxy(cluster: Cluster) -> ServiceProxy:
     def fetch() -> ServiceProxy:
         selector = f"k8s-app in ({ServiceProxy.CILIUM},{ServiceProxy.KUBE_PROXY})"
         apps = {
-            item.labels["k8s-app"] for item in list_or_empty(cluster, DAEMONSETS, label_selector=selector)
+            item.labels["k8s-app"]
+            for item in read_or((), cluster.objects, DAEMONSETS, label_selector=selector)
         }
         return next((proxy for proxy in ServiceProxy if proxy in apps), ServiceProxy.OTHER)
 

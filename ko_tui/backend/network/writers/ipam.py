@@ -10,7 +10,7 @@ from ko_tui.backend.access.kinds.base import AddressHolder, ObjectT
 from ko_tui.backend.access.kinds.ips import IPPool
 from ko_tui.backend.access.kinds.registry import kinds_of
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.model.listing import list_objects
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.topology_rows import of_family
 from ko_tui.i18n import tr
@@ -19,7 +19,7 @@ from ko_tui.ovn.addresses import AddressRanges, in_networks, in_ranges, split_ad
 
 def objects_of(cluster: Cluster, kind: type[ObjectT]) -> Sequence[ObjectT]:
     """Return the objects of a kind; none if they cannot be listed. Raises UndecodableError."""
-    return [kind(item) for item in list_objects(cluster, kind.kind, []) or ()]
+    return [kind(item) for item in read_or((), cluster.objects, kind.resource)]
 
 
 def holders_in(cluster: Cluster, subnet: Subnet) -> Iterator[AddressHolder]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from collections.abc import Iterator
 from typing import Any, Self
@@ -10,6 +9,7 @@ from typing import Any, Self
 from msgspec import Struct
 
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import is_plain_address, parse_network
 from ko_tui.ovn.packet import MAX_PORT
 
 _PORT_NAME = r"(?=.{1,15}$)(?=.*[a-z])[a-z0-9]+(-[a-z0-9]+)*"  # RFC 6335
@@ -165,18 +165,20 @@ class ManifestField(Struct, frozen=True):
             )
 
     def check_address(self) -> None:
-        self._check_form(_is_address(str(self.value)), tr("an IP address"))
+        self._check_form(is_plain_address(str(self.value)), tr("an IP address"))
 
     def check_cidr(self) -> None:
         self._check_form(_is_cidr(str(self.value)), tr("a CIDR"))
 
     def check_address_or_cidr(self) -> None:
         text = str(self.value)
-        self._check_form(_is_address(text) or _is_cidr(text), tr("an IP address or a CIDR"))
+        self._check_form(is_plain_address(text) or _is_cidr(text), tr("an IP address or a CIDR"))
 
     def check_addresses(self) -> None:
         """Check that the value is IP addresses, separated by commas."""
-        self._check_form(all(map(_is_address, str(self.value).split(","))), tr("one or more IP addresses"))
+        self._check_form(
+            all(map(is_plain_address, str(self.value).split(","))), tr("one or more IP addresses")
+        )
 
     def check_cidrs(self) -> None:
         """Check that the value is CIDRs, separated by commas."""
@@ -195,18 +197,6 @@ def _is_port(value: object) -> bool:
     return bool(re.fullmatch(_PORT_NAME, str(value)))
 
 
-def _is_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
-
-
 def _is_cidr(text: str) -> bool:
     """Return whether a text is an address with a prefix length. Host bits may be set, as in Go."""
-    try:
-        ipaddress.ip_network(text, strict=False)
-    except ValueError:
-        return False
-    return text.rpartition("/")[2].isdecimal()
+    return parse_network(text) is not None and text.rpartition("/")[2].isdecimal()

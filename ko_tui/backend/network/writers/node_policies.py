@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.model.state.static_routes import NODE_PRIORITY
-from ko_tui.backend.network.writers.reconciliation import Reconciliation, dotted
+from ko_tui.backend.network.writers.reconciliation import Reconciliation
 from ko_tui.backend.network.writers.subnet_gateways import join_address
 from ko_tui.backend.network.writers.topology_rows import RouterPolicy, put_policy
 from ko_tui.ovn.addresses import ip_field, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.row_names import match_name
 
 
 def put_node_policies(work: Reconciliation, node: Node, router: Row) -> None:
@@ -30,4 +31,4 @@ def put_node_policies(work: Reconciliation, node: Node, router: Row) -> None:
 
 def node_pods_match(node: str, ip: str) -> str:
     """Return the match for the packets of a node's pods. ``ip`` is "ip4" or "ip6"."""
-    return f"{ip}.src == ${dotted(f'node-{node}')}_{ip}"
+    return f"{ip}.src == ${match_name(f'node-{node}')}_{ip}"

@@ -6,8 +6,10 @@ from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.listing import list_objects
+from ko_tui.backend.model.findings import noting_unread
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.i18n import plural, tr
@@ -36,13 +38,13 @@ def selection_note(manifest: ObjectManifest, pods: Sequence[Endpoint], selector:
 
 def missing_object_notes(
     cluster: Cluster, kind: str, keys: Sequence[str], findings: list[Finding]
-) -> list[str]:
-    """Return a note for each of these objects that does not exist. A failure to list them goes to ``findings``."""
-    items = list_objects(cluster, kind, findings) if keys else None
-    if items is None:
-        return []
-    existing = {item.key for item in items}
-    return [tr("{kind} {name} does not exist.", kind=kind, name=key) for key in keys if key not in existing]
+) -> Iterator[str]:
+    """Yield a note for each of these objects that does not exist. A failure to list them goes to ``findings``."""
+    model = current_model(cluster)
+    with noting_unread(findings):
+        for key in keys:
+            if all(item.key != key for item in model.objects(KINDS[kind])):
+                yield tr("{kind} {name} does not exist.", kind=kind, name=key)
 
 
 def invalid_match_notes(path: str, match: str) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
 from typing import Any
@@ -15,7 +15,7 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.model.listing import list_decoded
+from ko_tui.backend.model.findings import known_objects
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.network.writers.manifests import ObjectManifest, outside_ovn
@@ -41,9 +41,9 @@ class Reconciliation:
         self.findings = transaction.findings
         self._by_name: dict[str, dict[str, Any]] = {}
 
-    def objects(self, kind: type[ObjectT]) -> Sequence[ObjectT]:
+    def objects(self, kind: type[ObjectT]) -> Collection[ObjectT]:
         """Return the objects of a kind. A failure to list them goes to ``findings``."""
-        return list_decoded(self.cluster, kind, self.findings)
+        return known_objects(self.cluster, kind, self.findings)
 
     def object(self, kind: type[ObjectT], name: str) -> ObjectT | None:
         """Return a cluster-scoped object, or None."""
@@ -104,8 +104,3 @@ def reconciling(
 def stand_in_mac(name: str) -> str:
     """Return a MAC address for a port. Kube-OVN chooses one at random."""
     return f"{STAND_IN_PREFIX}{crc32(name.encode()).to_bytes(4).hex(':')}"
-
-
-def dotted(name: str) -> str:
-    """Return the name of a port group or address set, which cannot contain hyphens."""
-    return name.replace("-", ".")

@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.kinds.services import Service, ServicePort
+from ko_tui.backend.access.kinds.services import EndpointSlice, Service, ServicePort
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.model.listing import list_objects
+from ko_tui.backend.model.findings import known_objects
+from ko_tui.backend.network.policies.workloads import ovn_nics
 from ko_tui.backend.network.services.backends import backends_in, slices_of
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
 from ko_tui.backend.network.writers.topology_rows import family_of
@@ -38,8 +39,8 @@ class BalancerTarget(NamedTuple):
 def service_backends(work: Reconciliation, service: Service) -> list[BalancerTarget]:
     """Return the backends of a Service: the pods of its selector, and the addresses of slices that others manage."""
     pods = work.pods(service.namespace)
-    items = list_objects(work.cluster, "EndpointSlice", work.findings, namespace=service.namespace)
-    slices = slices_of(items or (), service.name)
+    items = known_objects(work.cluster, EndpointSlice, work.findings, service.namespace)
+    slices = slices_of((item.raw for item in items), service.name)
     if not service.selector:
         return _slice_backends(slices, pods)
     # A slice without a manager and with pods as its targets is a record of the selector's own pods.
@@ -62,7 +63,7 @@ def _pod_backends(work: Reconciliation, service: Service, pod: Pod) -> Iterator[
     ready = pod.is_ready or bool(service.spec.publish_not_ready_addresses)
     ports = {port.name: number for port in service.ports if (number := _target_port(pod, port))}
     families = service.spec.ip_families or list(map(family_of, service.cluster_ips))
-    nics = _nics(pod)
+    nics = ovn_nics(pod)
     for address in pod.ips or filter(None, [pod.ip]):
         if family_of(address) not in families:
             continue
@@ -92,7 +93,7 @@ def listed_backends(
     if not (backends and service.selector and work.flags.non_primary_cni_mode):
         return backends
     pods = (pod for pod in work.pods(service.namespace) if service.selector.items() <= pod.labels.items())
-    attached = {pod.ip: nics[0].ips[0] for pod in pods if not pod.has_ended and (nics := _nics(pod))}
+    attached = {pod.ip: nics[0].ips[0] for pod in pods if not pod.has_ended and (nics := ovn_nics(pod))}
     return [backend._replace(address=attached.get(backend.address, backend.address)) for backend in backends]
 
 
@@ -109,11 +110,7 @@ def static_backend(
     """Return the backend for an address that was listed by hand."""
     for pod in pods:
         if address in str(pod.annotations):  # cheaper than reading its NICs
-            for nic in _nics(pod):
+            for nic in ovn_nics(pod):
                 if address in nic.ips:
                     return BalancerTarget(address, ready, ports, pod, nic)
     return BalancerTarget(address, ready, ports, None, None)
-
-
-def _nics(pod: Pod) -> list[Endpoint]:
-    return [nic for nic in pod_endpoints(pod.raw) if nic.lsp and nic.ips and not nic.host_network]

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.network.writers.northbound import VENDOR_IDS
-from ko_tui.backend.network.writers.reconciliation import Reconciliation, dotted
+from ko_tui.backend.network.writers.reconciliation import Reconciliation
 from ko_tui.backend.network.writers.subnet_gateways import (
     GATEWAY_PRIORITY,
     SUBNET_PRIORITY,
@@ -27,6 +27,7 @@ from ko_tui.backend.network.writers.topology_rows import (
 )
 from ko_tui.ovn.addresses import ip_field
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.row_names import match_name
 
 _U2O_PRIORITY = 29400
 _PHYSICAL_GATEWAY_PRIORITY = 30050
@@ -69,7 +70,9 @@ def _put_sets(work: Reconciliation, prefix: str, addresses: Iterable[str], ids: 
     """Write an address set for each IP family."""
     addresses = list(addresses)
     for ip in _FAMILIES:
-        row = work.draft.ensure("Address_Set", dotted(f"{prefix}.{ip}"), external_ids={**VENDOR_IDS, **ids})
+        row = work.draft.ensure(
+            "Address_Set", match_name(f"{prefix}.{ip}"), external_ids={**VENDOR_IDS, **ids}
+        )
         row["addresses"] = tuple(address for address in addresses if ip_field(address) == ip)
 
 
@@ -102,10 +105,10 @@ def _u2o_policies(
     gateway = (of_family(subnet.gateway.split(","), cidr),)
     source = f"{ip}.src == {cidr}"
     destination = f"{ip}.dst == {cidr}"
-    nodes = dotted(f"{subnet.name}.u2o_exclude_ip.{ip}")
+    nodes = match_name(f"{subnet.name}.u2o_exclude_ip.{ip}")
     to_nodes = RouterPolicy(SUBNET_PRIORITY, f"{ip}.dst == ${nodes} && {source}", "reroute", gateway)
     if routes_overlay_only(subnet):
-        overlay = dotted(f"{subnet.vpc}.u2o_overlay_cidrs.{ip}")
+        overlay = match_name(f"{subnet.vpc}.u2o_overlay_cidrs.{ip}")
         yield RouterPolicy(_U2O_PRIORITY, f"{ip}.src == ${overlay} && {destination}"), _OVERLAY_ONLY_IDS
         yield to_nodes, _OVERLAY_ONLY_IDS
         yield RouterPolicy(_SAME_SUBNET_PRIORITY, f"{source} && {destination}"), _OVERLAY_ONLY_IDS
@@ -122,7 +125,9 @@ def remove_u2o_policies(work: Reconciliation, subnet: Subnet, router: Row) -> No
     if rows := policies_of(work.draft, router, {"subnet": subnet.name, **U2O_IDS}):
         remove_policies(work.draft, router, rows)
         for ip in _FAMILIES:
-            work.draft.delete(work.draft.named("Address_Set", dotted(f"{subnet.name}.u2o_exclude_ip.{ip}")))
+            work.draft.delete(
+                work.draft.named("Address_Set", match_name(f"{subnet.name}.u2o_exclude_ip.{ip}"))
+            )
 
 
 def put_service_policies(work: Reconciliation, subnet: Subnet, router: Row) -> None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.model.checks import check_subjects
@@ -15,7 +13,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.state.northd import vlan_setting
 from ko_tui.backend.model.state.port_bindings import PortBindings
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, known_chassis, nodes_passed
@@ -88,9 +86,7 @@ def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None
         node = (known_chassis(model) or {}).get(chassis)
         if not node or not in_userspace(model, node):
             continue
-        release = None
-        with suppress(UnreadError):
-            release = ovs_release(model, node)
+        release = read_or(None, ovs_release, model, node)
         if count > new_limit or (release is not None and release < (3, 3)):
             return packet_finding("recirculated", Verdict.DROPPED, node=node, count=count)
         if release is None:

@@ -6,19 +6,17 @@ The northbound database is read only if the packet's way gives a reason to suspe
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
-from contextlib import suppress
+from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import Routing
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.service_rules import has_unused_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
@@ -53,15 +51,9 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
     return replace(finding, severity=Severity.WARNING, title=join(" ", (title, finding.effect)))
 
 
-def _listed(model: Model, kind: type[ObjectT]) -> Collection[ObjectT]:
-    with suppress(UnreadError):  # the objects only add a note to the verdict of the flows
-        return model.objects(kind)
-    return ()
-
-
 def _are_peers(trace: TracedPacket, model: Model) -> bool:
     """Return whether the sender's Vpc has a peering with the receiver's."""
-    vpcs = (vpc for vpc in _listed(model, Vpc) if vpc.name == trace.source.vpc)
+    vpcs = (vpc for vpc in read_or((), model.objects, Vpc) if vpc.name == trace.source.vpc)
     return any(peering.remote_vpc == trace.destination.vpc for vpc in vpcs for peering in vpc.peerings)
 
 
@@ -102,7 +94,8 @@ def _gateways(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[O
     has_external_port = trace.goes_to_physical_network or routing.is_lost
     for kind in ("VpcEgressGateway", *(OVN_NAT_KINDS if has_external_port and not is_translated else ())):
         yield from (
-            ObjectRef(kind, item.name, namespace=item.namespace) for item in _listed(model, KINDS[kind])
+            ObjectRef(kind, item.name, namespace=item.namespace)
+            for item in read_or((), model.objects, KINDS[kind])
         )
 
 
@@ -111,7 +104,7 @@ def _ignored_vpcs(model: Model, routing: Routing) -> Iterator[ObjectRef]:
     from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, route_match
     from ko_tui.backend.network.writers.vpcs import own_routes  # loads most writers
 
-    for vpc in (vpc for vpc in _listed(model, Vpc) if vpc.name in routing.routers):
+    for vpc in (vpc for vpc in read_or((), model.objects, Vpc) if vpc.name in routing.routers):
         rules = [(POLICY, policy.priority, policy.match) for policy in vpc.policy_routes]
         rules += [(ROUTE, *route_match(route.prefix, route.policy)) for route in own_routes(vpc)]
         if any(

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -17,7 +15,7 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.packet_findings import packet_finding
 from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.state.services import host_of, load_balancer_backends
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import (
     NoEndpointForConnection,
     lacks_ready_endpoint,
@@ -89,9 +87,7 @@ def _node_may_forward(trace: TracedPacket, model: Model) -> bool:
     node = next(iter(trace.outputs), "").partition("node-")[2]
     if not node or any(translates_destination(step.stage) for step in trace.flows.stages):
         return False
-    with suppress(UnreadError):
-        return device_to(model, node, trace.packet.ip_dst) != ""
-    return True
+    return read_or(None, device_to, model, node, trace.packet.ip_dst) != ""
 
 
 def unused_cluster_ip(trace: TracedPacket, model: Model) -> Finding | None:

@@ -12,10 +12,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Finding, unread
-from ko_tui.backend.model.listing import inventory_findings, list_objects
+from ko_tui.backend.model.findings import inventory_findings, known_objects
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.unread import UnreadError
@@ -29,7 +30,7 @@ from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.selection import ALL, EndpointSelector, group_by, workload_key
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import abbreviate, tr
 from ko_tui.ovn.packet import Protocol
 
 _States = Mapping[str, bool | None]
@@ -148,9 +149,9 @@ def _ingress_rules(
 ) -> Iterator[tuple[list[Endpoint], set[_Port]]]:
     """Yield the pods of each NetworkPolicy for ingress and of each SecurityGroup, with the ports of its rules."""
     for kind in ("NetworkPolicy", "SecurityGroup"):
-        for item in list_objects(cluster, kind, findings) or ():
+        for item in known_objects(cluster, KINDS[kind], findings):
             try:
-                policy = decode_policy(kind, item)
+                policy = decode_policy(kind, item.raw)
             except UnreadError as error:
                 findings.append(unread(kind, error.reason))
                 continue
@@ -289,20 +290,17 @@ def _collapse(texts: list[str], parts: Sequence[str], whole: str) -> list[str]:
 
 
 def _test_name(to: Sequence[str], sources: SourceSelectors) -> str:
-    where = _abbreviate(to, 1)
+    where = abbreviate(to, 1)
     if ALL in sources.allow and sources.deny:
         return tr(
-            "All pods except {names} can connect to {where}", names=_abbreviate(sources.deny), where=where
+            "All pods except {names} can connect to {where}",
+            names=abbreviate(sources.deny, _MAX_NAMED),
+            where=where,
         )
     if ALL in sources.allow:
         return tr("All pods can connect to {where}", where=where)
     if sources.allow:
-        return tr("Only {names} can connect to {where}", names=_abbreviate(sources.allow), where=where)
+        return tr(
+            "Only {names} can connect to {where}", names=abbreviate(sources.allow, _MAX_NAMED), where=where
+        )
     return tr("No pod can connect to {where}", where=where)
-
-
-def _abbreviate(names: Sequence[str], limit: int = _MAX_NAMED) -> str:
-    first = ", ".join(names[:limit])
-    return (
-        tr("{first} and {count} more", first=first, count=len(names) - limit) if len(names) > limit else first
-    )

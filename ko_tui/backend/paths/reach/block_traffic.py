@@ -8,10 +8,10 @@ from itertools import pairwise
 from msgspec.structs import replace
 
 from ko_tui.backend.paths.reach.port_partition import PortRange
+from ko_tui.backend.paths.trace.return_path import TCP_SYN_ACK
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, TCP_SYN, Protocol
 from ko_tui.ovn.simulate.packet_state import Proto, State
 
-TCP_SYN_ACK = 18
 ECHO_TYPES = {4: (8, 0), 6: (128, 129)}
 """The ICMP types of a ping and of its reply, by IP family."""
 TRAFFIC_KEYS = ("nw_proto", "tp_src", "tp_dst", "tcp_flags", "ct_nw_proto", "ct_tp_src", "ct_tp_dst")

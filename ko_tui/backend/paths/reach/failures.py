@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import abbreviate, tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -49,6 +49,4 @@ def path_reason(path: CheckedPath) -> str:
 
 def list_names(names: Sequence[str]) -> str:
     """Return the first names, and the number of the others."""
-    shown = visible(", ".join(names[:MAX_NAMED]))
-    omitted = len(names) - MAX_NAMED
-    return tr("{names} and {count:,} more", names=shown, count=omitted) if omitted > 0 else shown
+    return abbreviate(list(map(visible, names)), MAX_NAMED)

@@ -15,9 +15,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.model.listing import list_in_parallel
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach, ReachState
 from ko_tui.backend.paths.trace.request import TraceRequest

@@ -8,8 +8,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
 from ko_tui.backend.access.kinds.vpcs import Vpc
-from ko_tui.backend.model.listing import list_objects
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.diagnosis.model import LOST_REPLY
 from ko_tui.backend.paths.reach.result import Reach
@@ -37,6 +38,6 @@ def separate_vpcs(cluster: Cluster, destination: Endpoint, endpoints: Mapping[st
     homes = {end.vpc or controller_flags(cluster).cluster_router for end in pods or [destination]}
     return {
         vpc.name
-        for vpc in list_objects(cluster, "Vpc", []) or ()
-        if homes.isdisjoint([vpc.name, *(peering.remote_vpc for peering in Vpc(vpc).peerings)])
+        for vpc in read_or((), current_model(cluster).objects, Vpc)
+        if homes.isdisjoint([vpc.name, *(peering.remote_vpc for peering in vpc.peerings)])
     }

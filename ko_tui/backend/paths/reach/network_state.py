@@ -16,13 +16,14 @@ from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.snapshot.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.access.source import NETWORK_POLICIES, PODS
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.listing import inventory_findings, list_decoded
+from ko_tui.backend.model.findings import inventory_findings, known_objects
 from ko_tui.backend.paths.reach.affected_pairs import NEXT_HOP_ACTION
-from ko_tui.backend.paths.reach.block_traffic import ECHO_TYPES, TCP_SYN_ACK
+from ko_tui.backend.paths.reach.block_traffic import ECHO_TYPES
 from ko_tui.backend.paths.reach.classes import port_addresses
 from ko_tui.backend.paths.reach.pair_blocks import names_sets
 from ko_tui.backend.paths.trace.next_hop import choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.return_path import TCP_SYN_ACK
 from ko_tui.backend.paths.trace.simulator_cache import use_simulator
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import merge_lists, parse_address, parse_networks
@@ -344,12 +345,12 @@ def _actions(simulation: Simulation) -> str:
 
 
 def _gateway_translations(cluster: Cluster, findings: list[Finding]) -> Iterator[NatTranslation]:
-    gateways = list_decoded(cluster, VpcNatGateway, findings)
+    gateways = known_objects(cluster, VpcNatGateway, findings)
     if not gateways:
         return
     vpcs = {gateway.name: gateway.spec.vpc for gateway in gateways}
     for kind in GATEWAY_NAT_KINDS.values():
-        for rule in list_decoded(cluster, kind, findings):
+        for rule in known_objects(cluster, kind, findings):
             vpc = vpcs.get(rule.status.gateway)
             if vpc and rule.status.ready:
                 internal = next(iter(rule.inner_addresses), "")

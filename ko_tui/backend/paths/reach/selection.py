@@ -16,6 +16,7 @@ from ko_tui.backend.access.cluster.label_selectors import parse_label_selector, 
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError
+from ko_tui.backend.paths.reach.classes import has_own_port
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
@@ -50,7 +51,7 @@ class EndpointSelector:
         self._cluster = cluster
         self._cancel = cancel
         self.endpoints = cluster.inventory(cancel=cancel).endpoints
-        self.pods = [pod for pod in self.endpoints if pod.kind in ("pod", "vm") and _has_port(pod)]
+        self.pods = [pod for pod in self.endpoints if pod.kind in ("pod", "vm") and has_own_port(pod)]
         self._nodes = [node for node in self.endpoints if node.kind == "node" and not node.why_untraceable]
         self._by_namespace = group_by(self.pods, lambda pod: pod.namespace)
         self._by_address = by_address(self.pods)
@@ -193,7 +194,7 @@ class EndpointSelector:
 
     def _check_has_port(self, text: str) -> None:
         """Raise an error with the reason if a text names a pod or workload that has no logical port."""
-        portless = (pod for pod in self.endpoints if pod.kind == "pod" and not _has_port(pod))
+        portless = (pod for pod in self.endpoints if pod.kind == "pod" and not has_own_port(pod))
         pod = next((pod for pod in portless if text in (pod.key, workload_key(pod))), None)
         if pod is None:
             return
@@ -226,10 +227,6 @@ def group_by(endpoints: Iterable[Endpoint], key: Callable[[Endpoint], str]) -> d
     for endpoint in endpoints:
         groups.setdefault(key(endpoint), []).append(endpoint)
     return groups
-
-
-def _has_port(pod: Endpoint) -> bool:
-    return bool(pod.lsp) and not pod.why_untraceable and not pod.host_network
 
 
 def _pods_named(pods: Iterable[Endpoint], namespace: str, name: str) -> list[Endpoint]:

@@ -25,6 +25,7 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import stale_endpoints
 from ko_tui.backend.paths.diagnosis.endpoint_rules import check_pod_runs
 from ko_tui.backend.paths.reach.backend_traces import BackendTrace, PoolBackend, PoolTraces, TracesByKind
@@ -37,7 +38,7 @@ from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, ProbeNotA
 from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import NoSenderPortError
-from ko_tui.errors import KoError, UsageError
+from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import split_port
@@ -296,10 +297,8 @@ class DestinationTracer:
         service = self._destination
         if service.kind != "service":
             return ()
-        try:
-            return stale_endpoints(self._cluster, service.namespace, service.name, backends)
-        except KoError:  # the diagnosis of each backend reports what could not be read
-            return ()
+        # The diagnosis of each backend reports what could not be read.
+        return read_or((), stale_endpoints, self._cluster, service.namespace, service.name, backends)
 
     def _pod_at(self, backend: str) -> Endpoint | None:
         """Return the pod with the address of a backend; None unless there is exactly one."""

@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.database_size import CELLS_PER_FLOW, max_flows
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.request import Engine
-from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
 MAX_BUSY_SECONDS = 0.5
@@ -43,8 +43,5 @@ def _count_cells(cluster: Cluster) -> int | None:
     if (replica := cluster.replicators["sb"].replica) is not None:
         tables = replica.database.tables.values()
         return sum(len(table) * (len(table.columns) + _IMPLICIT_COLUMNS) for table in tables)
-    try:
-        flows = max_flows(cluster)
-    except KoError:
-        return None
+    flows = read_or(None, max_flows, cluster)
     return None if flows is None else flows * CELLS_PER_FLOW

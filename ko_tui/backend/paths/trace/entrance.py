@@ -15,7 +15,6 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.services import Service, ServicePort
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
-    ENDPOINT_SLICES,
     NODES,
     PODS,
     SERVICES,
@@ -26,12 +25,13 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_address, read_nat_rules
-from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, Backend, backends_in, proxy_backends
+from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
+from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.diagnosis.gateway_rules import missing_address_advice, missing_rule_advice
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.output.nat_rules import NatPacket, translating_rule
-from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
 from ko_tui.ovn.packet import split_port
 
 CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
@@ -120,12 +120,12 @@ class _EntranceSearch:
         nat_rules = self._rows("NAT", "type", "external_ip", "logical_ip", "external_mac")
         router_ports = self._rows("Logical_Router_Port", "name", "mac")
         for router in self._rows("Logical_Router", "name", "ports", "nat", "load_balancer").values():
-            ports = _referenced(router["ports"], router_ports)
+            ports = referenced_rows(router_ports, router["ports"])
             port = next((port for port in ports if self.bindings.localnet_of(str(port["name"]))), None)
             if port is None:
                 continue
             client = self._client_at(self.bindings.localnet_of(str(port["name"])))
-            translated = self._translated(router, _referenced(router["nat"], nat_rules))
+            translated = self._translated(router, referenced_rows(nat_rules, router["nat"]))
             for address, why, mac in chain(translated, self._balanced(router)):
                 yield Entrance(client, address, why, mac or str(port["mac"]))
 
@@ -148,7 +148,7 @@ class _EntranceSearch:
         """Yield the matching addresses of a router's load balancers, in the form of :meth:`_translated`."""
         if not many(router["load_balancer"]):
             return
-        balancers = _referenced(router["load_balancer"], self._rows("Load_Balancer", "vips"))
+        balancers = referenced_rows(self._rows("Load_Balancer", "vips"), router["load_balancer"])
         served = {split_port(vip)[0] for balancer in balancers for vip in balancer["vips"] or {}}
         for address in self.targets & served:
             why = tr(
@@ -254,7 +254,9 @@ class _EntranceSearch:
         self, service: Service, port: ServicePort, nodes: Mapping[str, Endpoint], entry_node: str
     ) -> Iterator[Entrance]:
         """Yield an entrance for each ready endpoint of a port, the requested one first. ``entry_node`` may be ""."""
-        endpoints = _ready_endpoints(self.cluster, service, port.name)
+        endpoints = proxy_backends(
+            backends_in(service_slices(self.cluster, service.namespace, service.name)), port.name
+        )
         node = nodes[entry_node or next(iter(nodes))]
         if service.external_traffic_policy == "Local" and endpoints and all(end.node for end in endpoints):
             node = _node_with_local_endpoint(service, endpoints, nodes, entry_node)
@@ -289,14 +291,3 @@ def _node_with_local_endpoint(
             ),
         )
     return nodes[name]
-
-
-def _ready_endpoints(cluster: Cluster, service: Service, port_name: str) -> list[Backend]:
-    selector = f"{SERVICE_NAME_LABEL}={service.name}"
-    slices = cluster.source.list(ENDPOINT_SLICES, namespace=service.namespace, label_selector=selector).items
-    return proxy_backends(backends_in(slices), port_name)
-
-
-def _referenced(references: object, rows: Mapping[str, Row]) -> list[Row]:
-    """Return the rows that a column of references points to."""
-    return [rows[uuid] for uuid in map(str, many(references)) if uuid in rows]

@@ -21,7 +21,7 @@ from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.access.source import SUBNETS, NotInSnapshotError
+from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.names.lookup import owner_of_address
@@ -33,10 +33,10 @@ from ko_tui.backend.model.state.port_bindings import (
     port_bindings,
 )
 from ko_tui.backend.model.state.switch_ports import switch_ports
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.diagnosis.node_rules import check_physical_network
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.errors import ClusterError, KoError
+from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
@@ -289,24 +289,17 @@ def _of_same_family(candidates: Iterable[str], address: str) -> str:
 
 def _has_router(cluster: Cluster, pod: Endpoint) -> bool:
     """Return whether the gateway of a pod's subnet is a logical router, and not a physical one."""
-    subnet = _subnet_of(cluster, pod)
+    subnet = read_or(None, current_model(cluster).object, Subnet, pod.switch)
     return subnet.is_routed if subnet is not None else not _has_vlan_tag(pod)
 
 
 def _is_underlay(cluster: Cluster, pod: Endpoint) -> bool:
-    subnet = _subnet_of(cluster, pod)
+    subnet = read_or(None, current_model(cluster).object, Subnet, pod.switch)
     return bool(subnet.vlan) if subnet is not None else _has_vlan_tag(pod)
 
 
 def _has_vlan_tag(pod: Endpoint) -> bool:
     return pod.vlan not in ("", "0")
-
-
-def _subnet_of(cluster: Cluster, pod: Endpoint) -> Subnet | None:
-    try:
-        return Subnet(cluster.source.get(SUBNETS, "", pod.switch))
-    except KoError:
-        return None  # the pod's own VLAN annotation then has to do
 
 
 def _learned_mac(cluster: Cluster, address: str) -> str:

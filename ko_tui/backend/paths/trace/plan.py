@@ -42,8 +42,7 @@ from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.address_columns import is_plain_address
-from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.addresses import in_networks, is_plain_address
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.ovsdb.rows import many

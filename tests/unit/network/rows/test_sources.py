@@ -10,7 +10,7 @@ from ko_tui.backend.access.progress import tracking
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.changes import list_kind
 from ko_tui.backend.model.finding import quiet
-from ko_tui.backend.model.listing import list_in_parallel
+from ko_tui.backend.model.slow_reads import list_in_parallel
 
 
 def test_the_lists_end_with_their_task() -> None:

@@ -17,6 +17,7 @@ from ko_tui.backend.commands.operations.perf.model import (
 from ko_tui.backend.commands.operations.rollout import RolloutStuckError, Waiter, find_workload
 from ko_tui.backend.model.finding import OnText
 from ko_tui.backend.model.state.members import RaftMember, probe_members
+from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.backend.model.state.rollout_state import rollout_of
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, english, tr
@@ -31,7 +32,6 @@ ROLES: dict[LeaderRole, str] = {
 RECOVERY_SECONDS = 180.0
 SETTLE_SECONDS = 30.0  # ovn-northd becomes active some time after the databases have a leader.
 POLL_SECONDS = 0.2
-_NORTHD_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
 
 
 class UnsafeFailoverError(ClusterError):
@@ -144,7 +144,7 @@ def _leading_pod(cluster: Cluster, role: LeaderRole) -> Pod | None:
     pods = [pod for pod in map(Pod, cluster.app_pods(CENTRAL, max_age=0.0)) if pod.is_ready]
     if role == "northd":
         for pod, run in map_parallel(
-            pods, lambda pod: cluster.run(tool_container(pod.raw), _NORTHD_STATUS, timeout=8)
+            pods, lambda pod: cluster.run(tool_container(pod.raw), NORTHD_STATUS, timeout=8)
         ):
             if not isinstance(run, KoError) and parse_northd(run.stdout, run.stderr).state == "active":
                 return pod

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import time
 from pathlib import Path
 
@@ -39,6 +38,7 @@ from ko_tui.backend.model.state.restore_journal import (
 from ko_tui.backend.model.state.restore_progress import progress_text, restore_command
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import canonical_address
 from ko_tui.util.files import replace_file, writable
 
 
@@ -308,10 +308,7 @@ def _central_nodes(cluster: Cluster, deployment: KubeObject) -> list[CentralNode
 
 def _canonical(address: str) -> str:
     """Return an address in its canonical form."""
-    try:
-        return str(ipaddress.ip_address(address))
-    except ValueError:
-        return address
+    return canonical_address(address) or address
 
 
 def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, list[str]]:

@@ -6,6 +6,7 @@ from collections.abc import Collection
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.network.policies.workloads import pod_addresses, pod_nics
 
@@ -27,12 +28,9 @@ def is_cluster_ip(model: Model, address: str) -> bool:
     return bool(services)
 
 
+@derived
 def running_nic(model: Model, port_uuid: str) -> Endpoint | None:
     """Return the NIC of a running pod or VM that has a logical switch port."""
-    return model.shared(_running_nic, port_uuid)
-
-
-def _running_nic(model: Model, port_uuid: str) -> Endpoint | None:
     port = model.row(PORTS, port_uuid, ("name", "addresses"))
     if port is None:
         return None

@@ -17,6 +17,7 @@ from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
 from ko_tui.backend.network.subnets.rows.keys import (
@@ -158,12 +159,9 @@ class ExpectedRows(NamedTuple):
     is_complete: bool = True
 
 
+@derived
 def expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
     """Return the rows that an object should have; None if it is absent, in deletion or not ready."""
-    return model.shared(_expected_rows, kind, key)
-
-
-def _expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
     item = stable_object(model, KINDS[kind], key)
     if item is None or item.metadata.deletion_timestamp:
         return None
