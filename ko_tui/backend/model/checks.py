@@ -322,7 +322,6 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
     direct: dict[Problem, Problem] = {}
     shared = [subject for subject in result.by_subject if subject.is_shared]
     related = _by_related_name(result.problems)
-    shared_problems = [problem for problem in result.problems if problem.is_shared]
     of_node: dict[str, list[Problem]] = {}  # a shared subject runs on nodes, but does not have them checked
     for problem in result.problems:
         if problem.subject.name == problem.subject.node:
@@ -332,7 +331,7 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
             cause
             for dependency in (*reversed(with_dependencies(model, [subject])), *shared)
             for cause in result.by_subject.get(dependency, ())
-            if type(cause).explains is not Problem.explains and not cause.related
+            if type(cause).explains is not Problem.explains and not (cause.related and dependency is subject)
         ]
         for problem in problems:
             on_nodes = [
@@ -341,7 +340,7 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
             for cause in (
                 *on_nodes,
                 *candidates,
-                *shared_problems,
+                *related[problem.awaits_address],
                 *related[subject.name],
                 *related[problem.label],
             ):
@@ -354,7 +353,7 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
 def _by_related_name(problems: Iterable[Problem]) -> defaultdict[str, list[Problem]]:
     related = defaultdict(list)
     for problem in problems:
-        for name in problem.related:
+        for name in filter(None, problem.related):
             related[name].append(problem)
     return related
 

@@ -106,8 +106,6 @@ class Problem(Struct, frozen=True):
     """Whether it changes what the logical flows do, so that it can be the reason for their drop."""
     is_central: ClassVar[bool] = False
     """Whether it is in what kube-ovn-controller or ovn-northd writes, so that no fault of its node causes it."""
-    is_shared: ClassVar[bool] = False
-    """Whether it can explain the problems of subjects that do not depend on its own."""
     delay: ClassVar[float] = 0.0
     """For a difference between two sources: the seconds that the responsible daemon needs. See ``settling.py``."""
 
@@ -158,7 +156,10 @@ class Problem(Struct, frozen=True):
 
     @property
     def related(self) -> Iterable[str]:
-        """Names of subjects, or labels of problems, that it may explain although they do not depend on its subject."""
+        """The problems that it may explain although they do not depend on its subject.
+
+        Each is given by the name of its subject, by its ``label``, or by its ``awaits_address``.
+        """
         return ()
 
     @property

@@ -51,12 +51,6 @@ def is_within(version: OvnVersion, since: str | None, until: str | None) -> bool
     return first <= KNOWN.index(version) <= last
 
 
-@cache
-def stage_names() -> frozenset[str]:
-    """Return the name of every stage of every release."""
-    return frozenset(name for release in releases() for name in release.numbers)
-
-
 def pipeline_of(stage: str) -> str:
     """Return the pipeline of a stage, such as ``switch_ingress``; "" if its name has no known prefix."""
     return next((pipeline for prefix, pipeline in _PIPELINES.items() if stage.startswith(prefix)), "")

@@ -17,7 +17,7 @@ from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers
 from ko_tui.ovn.explain.model import Remark, Weight
 from ko_tui.ovn.explain.rail import Rail, RailRow, make_rail
 from ko_tui.ovn.explain.registers import all_fields
-from ko_tui.ovn.explain.releases import stage_names
+from ko_tui.ovn.explain.releases import releases
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.render.glyphs import glyphs
@@ -161,7 +161,7 @@ def test_rows_cards_and_strips_fit_a_small_terminal(name: str) -> None:
 
 
 def test_every_table_has_a_short_name_and_a_summary_that_fit() -> None:
-    for name in stage_names():
+    for name in {name for release in releases() for name in release.numbers}:
         meaning = meaning_of("stages", name)
         assert 0 < len(meaning.short) <= 13, name
         assert 0 < len(meaning.summary) <= WIDTH - 7, name

@@ -278,7 +278,7 @@ def service_endpoint(item: KubeObject) -> Endpoint:
         ports=tuple(
             _format_port(port.port, port.protocol, port.name, port.target_port) for port in service.ports
         ),
-        outside=(*service.load_balancer_ips, *service.external_ips),
+        outside=(*service.load_balancer_ips, *service.spec.external_ips),
         uid=service.uid,
         ready=bool(ips),
         why_untraceable=tr("A Service is a destination, not a source."),

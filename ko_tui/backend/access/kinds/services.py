@@ -68,10 +68,6 @@ class Service(TypedObject, frozen=True):
         return [address for address in addresses if address not in ("", "None")]
 
     @property
-    def external_ips(self) -> list[str]:
-        return self.spec.external_ips
-
-    @property
     def has_session_affinity(self) -> bool:
         return self.spec.session_affinity == "ClientIP"
 

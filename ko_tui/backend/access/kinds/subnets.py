@@ -43,20 +43,20 @@ class U2oFeatures(Part, frozen=True):
 
 
 class SubnetSpec(Part, frozen=True):
-    cidr_block: str = ""
-    protocol: str = ""
+    cidr_block: str = ""  # two networks with a comma if it is dual-stack; likewise the gateway
+    protocol: str = ""  # IPv4, IPv6 or Dual
     vpc: str = ""
     provider: str = ""
-    vlan: str = ""
+    vlan: str = ""  # "" for an overlay subnet
     default: bool = False
     namespaces: list[str] = []
     namespace_selectors: list[JsonObject] = []
-    exclude_ips: list[str] = []
+    exclude_ips: list[str] = []  # addresses, and ranges as FIRST..LAST, that are not given to pods
     vips: list[str] = []
     mtu: int = 0
     gateway: str = ""
-    gateway_type: str = ""
-    gateway_node: str = ""
+    gateway_type: str = ""  # distributed or centralized
+    gateway_node: str = ""  # such as node1:172.18.0.2,node2
     gateway_node_selectors: list[JsonObject] = []
     enable_ecmp: bool = False
     nat_outgoing: bool = False
@@ -66,7 +66,7 @@ class SubnetSpec(Part, frozen=True):
     u2o_interconnection: bool = False
     u2o_features: U2oFeatures = U2oFeatures()
     private: bool = False
-    allow_subnets: list[str] = []
+    allow_subnets: list[str] = []  # the networks that may connect to a private subnet
     allow_ew_traffic: bool = field(default=False, name="allowEWTraffic")
     acls: list[SubnetAcl] = []
     enable_lb: bool | None = None
@@ -78,7 +78,7 @@ class SubnetSpec(Part, frozen=True):
 
 
 class SubnetStatus(Part, frozen=True):
-    activate_gateway: str = ""
+    activate_gateway: str = ""  # the node that is its centralized gateway now
     u2o_interconnection_ip: str = field(default="", name="u2oInterconnectionIP")
     u2o_interconnection_mac: str = field(default="", name="u2oInterconnectionMAC")
     u2o_interconnection_vpc: str = field(default="", name="u2oInterconnectionVPC")
@@ -111,25 +111,15 @@ class Subnet(AddressOwner, frozen=True):
 
     @property
     def addresses(self) -> list[str]:
-        return split_list(self.gateway)
+        return split_list(self.spec.gateway)
 
     @property
     def inner_addresses(self) -> list[str]:
         return self.cidrs
 
     @property
-    def cidr_block(self) -> str:
-        """Its networks, separated by a comma if it is dual-stack."""
-        return self.spec.cidr_block
-
-    @property
     def cidrs(self) -> list[str]:
-        return split_list(self.cidr_block)
-
-    @property
-    def protocol(self) -> str:
-        """IPv4, IPv6, Dual or ""."""
-        return self.spec.protocol
+        return split_list(self.spec.cidr_block)
 
     @property
     def vpc(self) -> str:
@@ -140,58 +130,13 @@ class Subnet(AddressOwner, frozen=True):
         return self.spec.provider or DEFAULT_PROVIDER
 
     @property
-    def vlan(self) -> str:
-        """The name of its Vlan; "" for an overlay subnet."""
-        return self.spec.vlan
-
-    @property
-    def gateway(self) -> str:
-        """Its gateway addresses, separated by a comma if it is dual-stack."""
-        return self.spec.gateway
-
-    @property
-    def gateway_type(self) -> str:
-        """distributed, centralized or ""."""
-        return self.spec.gateway_type
-
-    @property
-    def gateway_node(self) -> str:
-        """``spec.gatewayNode`` as it is written: ``node1:172.18.0.2,node2``."""
-        return self.spec.gateway_node
-
-    @property
     def gateway_nodes(self) -> list[str]:
         """The names of the nodes in ``spec.gatewayNode``, in that order."""
-        return [entry.partition(":")[0].strip() for entry in split_list(self.gateway_node)]
-
-    @property
-    def has_gateway_node_selectors(self) -> bool:
-        return bool(self.spec.gateway_node_selectors)
-
-    @property
-    def active_gateway(self) -> str:
-        """The node that is its centralized gateway now, or ""."""
-        return self.status.activate_gateway
-
-    @property
-    def ecmp(self) -> bool:
-        return self.spec.enable_ecmp
-
-    @property
-    def nat_outgoing(self) -> bool:
-        return self.spec.nat_outgoing
+        return [entry.partition(":")[0].strip() for entry in split_list(self.spec.gateway_node)]
 
     @property
     def has_nat_exceptions(self) -> bool:
-        return self.nat_outgoing and bool(self.spec.nat_outgoing_policy_rules)
-
-    @property
-    def logical_gateway(self) -> bool:
-        return self.spec.logical_gateway
-
-    @property
-    def u2o_interconnection(self) -> bool:
-        return self.spec.u2o_interconnection
+        return self.spec.nat_outgoing and bool(self.spec.nat_outgoing_policy_rules)
 
     @property
     def u2o_interconnection_ips(self) -> list[str]:
@@ -200,29 +145,7 @@ class Subnet(AddressOwner, frozen=True):
     @property
     def is_routed(self) -> bool:
         """Whether it has a port on the router of its VPC."""
-        return not self.vlan or self.logical_gateway or self.u2o_interconnection
-
-    @property
-    def private(self) -> bool:
-        return self.spec.private
-
-    @property
-    def allowed_subnets(self) -> list[str]:
-        """The networks that may connect to a private subnet."""
-        return self.spec.allow_subnets
-
-    @property
-    def allows_east_west_traffic(self) -> bool:
-        return self.spec.allow_ew_traffic
-
-    @property
-    def excluded_ips(self) -> list[str]:
-        """Addresses, and ranges as ``FIRST..LAST``, that are not given to pods."""
-        return self.spec.exclude_ips
-
-    @property
-    def acls(self) -> list[SubnetAcl]:
-        return self.spec.acls
+        return not self.spec.vlan or self.spec.logical_gateway or self.spec.u2o_interconnection
 
     @property
     def is_rejected(self) -> bool:

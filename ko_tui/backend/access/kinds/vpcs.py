@@ -85,18 +85,6 @@ class Vpc(TypedObject, frozen=True):
     def is_ready(self) -> bool:
         return self.status.standby
 
-    @property
-    def static_routes(self) -> list[VpcStaticRoute]:
-        return self.spec.static_routes
-
-    @property
-    def policy_routes(self) -> list[VpcPolicyRoute]:
-        return self.spec.policy_routes
-
-    @property
-    def peerings(self) -> list[VpcPeering]:
-        return self.spec.vpc_peerings
-
     def load_balancer(self, protocol: str, *, affinity: bool) -> str:
         """Return the name of its load balancer for "tcp", "udp" or "sctp"; "" if its status has none."""
         status = self.status

@@ -127,7 +127,7 @@ def _subnet_summary(subnet: Subnet) -> Finding:
         "subnet.addresses",
         about=subnet.name,
         name=subnet.name,
-        cidr=subnet.cidr_block,
+        cidr=subnet.spec.cidr_block,
         vpc=subnet.vpc,
         free=free,
     )

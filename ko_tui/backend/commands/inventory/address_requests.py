@@ -74,14 +74,14 @@ def subnet_obstacles(
 
 def _has_no_addresses(subnet: Subnet) -> bool:
     """Return whether a subnet that the controller has accepted has no address of one of its families to give."""
-    versions = [network.version for network in parse_networks(subnet.cidr_block)]
+    versions = [network.version for network in parse_networks(subnet.spec.cidr_block)]
     is_counted = bool(subnet.conditions)
     return is_counted and any(subnet.available_ips(version) == 0 for version in versions)
 
 
 def missing_parents(cluster: Cluster, subnet: Subnet) -> Iterator[tuple[str, str]]:
     """Yield the kind and the name of a subnet's Vpc and Vlan, if they do not exist. Raises ClusterError."""
-    for kind, name in (("Vpc", subnet.vpc), ("Vlan", subnet.vlan)):
+    for kind, name in (("Vpc", subnet.vpc), ("Vlan", subnet.spec.vlan)):
         if name and all(
             item.name != name for item in cluster.source.list(KUBE_OVN_KINDS[kind].resource).items
         ):
@@ -93,9 +93,9 @@ def address_obstacles(
 ) -> Iterator[Obstacle]:
     """Yield why the fixed addresses in an annotation cannot be assigned. Raises ClusterError."""
     for address in filter(is_plain_address, split_addresses(addresses)):
-        subnet = next((subnet for subnet in subnets if in_networks(address, subnet.cidr_block)), None)
+        subnet = next((subnet for subnet in subnets if in_networks(address, subnet.spec.cidr_block)), None)
         if subnet is None:
-            networks = join(", ", (f"{subnet.name} ({subnet.cidr_block})" for subnet in subnets))
+            networks = join(", ", (f"{subnet.name} ({subnet.spec.cidr_block})" for subnet in subnets))
             finding = make_finding("pod.range", name=address, subnets=networks, annotation=annotation)
             yield Obstacle(finding, ("AddressOutOfRange", "NoAvailableAddress", "not in cidr"))
         elif _is_network_or_broadcast(address, subnet):
@@ -110,7 +110,7 @@ def address_obstacles(
 def _is_network_or_broadcast(address: str, subnet: Subnet) -> bool:
     return any(
         ip_address(address) in (network.network_address, network.broadcast_address)
-        for network in parse_networks(subnet.cidr_block)
+        for network in parse_networks(subnet.spec.cidr_block)
         if network.num_addresses > _POINT_TO_POINT
     )
 
@@ -149,7 +149,7 @@ def _pool_entries(pool: str) -> list[str]:
 
 def _why_unusable(entry: str, subnets: Sequence[Subnet], holders: dict[str, _Holder]) -> str:
     for address in filter(is_plain_address, split_addresses(entry)):
-        if not any(in_networks(address, subnet.cidr_block) for subnet in subnets):
+        if not any(in_networks(address, subnet.spec.cidr_block) for subnet in subnets):
             return tr("{address} is outside the subnet", address=address)
         if holder := holders.get(str(ip_address(address))):
             return tr("{address} is assigned to {owner}", address=address, owner=holder.name)

@@ -126,11 +126,11 @@ def _sum_up(vpc: MapEntry, default_vpc: str) -> None:
 
 def _subnet_entry(model: Model, subnet: Subnet) -> MapEntry:
     entry = _entry(
-        model, "subnet", "Subnet", subnet.name, subnet.cidr_block, list(_subnet_details(model, subnet))
+        model, "subnet", "Subnet", subnet.name, subnet.spec.cidr_block, list(_subnet_details(model, subnet))
     )
     endpoints = _endpoints_by_subnet(model).get(subnet.name, [])
     entry.ports = len(endpoints)
-    free = (subnet.available_ips(network.version) for network in parse_networks(subnet.cidr_block))
+    free = (subnet.available_ips(network.version) for network in parse_networks(subnet.spec.cidr_block))
     entry.free_ips = min((int(min(count, sys.maxsize)) for count in free if count is not None), default=None)
     if endpoints:
         entry.sender = min(
@@ -140,11 +140,11 @@ def _subnet_entry(model: Model, subnet: Subnet) -> MapEntry:
 
 
 def _gateway_node(subnet: Subnet) -> str:
-    return subnet.active_gateway or subnet.gateway_node
+    return subnet.status.activate_gateway or subnet.spec.gateway_node
 
 
 def _subnet_details(model: Model, subnet: Subnet) -> Iterator[str]:
-    if vlan := objects_by_name(model, Vlan).get(subnet.vlan):
+    if vlan := objects_by_name(model, Vlan).get(subnet.spec.vlan):
         provider = vlan.spec.provider
         if vlan_id := vlan.spec.id:
             yield tr("VLAN {id} on {provider}", id=vlan_id, provider=provider)
@@ -152,12 +152,12 @@ def _subnet_details(model: Model, subnet: Subnet) -> Iterator[str]:
             yield tr("untagged on {provider}", provider=provider)
     if subnet.provider != DEFAULT_PROVIDER:
         yield tr("attachment {name}", name=subnet.provider.partition(".")[0])
-    if subnet.private:
+    if subnet.spec.private:
         yield tr("private")
-    if subnet.gateway_type == "centralized":
+    if subnet.spec.gateway_type == "centralized":
         node = _gateway_node(subnet)
         yield tr("gateway on {node}", node=node) if node else tr("no gateway node")
-    elif subnet.nat_outgoing:
+    elif subnet.spec.nat_outgoing:
         yield tr("SNAT on each node")
 
 
@@ -300,14 +300,14 @@ def _peerings(model: Model, name: str) -> Iterator[MapEntry]:
     vpcs = objects_by_name(model, Vpc)
     if name not in vpcs:
         return
-    for peering in vpcs[name].peerings:
+    for peering in vpcs[name].spec.vpc_peerings:
         remote = peering.remote_vpc
         entry = MapEntry("peering", remote, peering.local_address, ref=ObjectRef("Vpc", name))
         if remote not in vpcs:
             entry.problems.append(
                 map_problem(BrokenReference.key, name, tr("VPC {name} does not exist", name=remote))
             )
-        elif all(back.remote_vpc != name for back in vpcs[remote].peerings):
+        elif all(back.remote_vpc != name for back in vpcs[remote].spec.vpc_peerings):
             text = tr("VPC {name} has no matching peering: no packets pass", name=remote)
             entry.problems.append(map_problem("peering.one_way", name, text))
         yield entry
@@ -326,7 +326,7 @@ def _vlan_entry(model: Model, vlan: Vlan) -> MapEntry:
     vlan_id = vlan.spec.id
     details = [tr("VLAN {id}", id=vlan_id) if vlan_id else tr("untagged")]
     for subnet in objects_by_name(model, Subnet).values():
-        if subnet.vlan == vlan.name:
+        if subnet.spec.vlan == vlan.name:
             details.append(tr("subnet {name}", name=subnet.name))
     return _entry(model, "vlan", "Vlan", vlan.name, details=details)
 

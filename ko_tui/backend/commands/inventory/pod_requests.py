@@ -82,9 +82,11 @@ def unusable_addresses(
     if subnet is None:
         return
     for address in filter(is_plain_address, split_addresses(pod.ovn_annotation("ip_address", provider))):
-        if not in_networks(address, subnet.cidr_block):
+        if not in_networks(address, subnet.spec.cidr_block):
             yield from _foreign_pool(cluster, pod, provider)
-        elif (not subnet.vlan or subnet.logical_gateway) and in_networks(address, subnet.gateway):
+        elif (not subnet.spec.vlan or subnet.spec.logical_gateway) and in_networks(
+            address, subnet.spec.gateway
+        ):
             annotation = f"{provider}.kubernetes.io/ip_address"
             yield make_finding("pod.range", "gateway", name=address, subnet=switch, annotation=annotation)
 

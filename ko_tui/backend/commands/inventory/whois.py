@@ -238,14 +238,14 @@ def _containing_subnets(cluster: Cluster, address: str, cancel: Cancel | None) -
     return [
         ContainingSubnet("excluded" if _is_excluded(subnet, address) else "free", subnet.name, subnet.vpc)
         for subnet in map(Subnet, cluster.source.list(Subnet.resource, cancel=cancel).items)
-        if in_networks(address, subnet.cidr_block)
+        if in_networks(address, subnet.spec.cidr_block)
     ]
 
 
 def _is_excluded(subnet: Subnet, address: str) -> bool:
     """Return whether a subnet never gives an address to a pod: its first and last one, and ``excludeIps``."""
-    edges = [str(network[index]) for network in parse_networks(subnet.cidr_block) for index in (0, -1)]
-    return in_ranges(address, (*edges, *subnet.excluded_ips))
+    edges = [str(network[index]) for network in parse_networks(subnet.spec.cidr_block) for index in (0, -1)]
+    return in_ranges(address, (*edges, *subnet.spec.exclude_ips))
 
 
 def _exits(cluster: Cluster, address: str) -> Iterator[VpcExit]:

@@ -82,7 +82,7 @@ class _Targets:
         by_gateway: dict[tuple[str, str], list[Endpoint]] = {}
         for pod in self._pods:
             subnet = self._subnets.get(pod.switch)
-            if pod.gateway and subnet is not None and (not subnet.vlan or subnet.logical_gateway):
+            if pod.gateway and subnet is not None and (not subnet.spec.vlan or subnet.spec.logical_gateway):
                 by_gateway.setdefault((pod.switch, pod.gateway.partition(",")[0]), []).append(pod)
         checks = (
             self._trace("gateway", Endpoint("address", address, ips=(address,)), Protocol.ICMP, 0, pods)

@@ -184,8 +184,8 @@ class PodPlacer:
             "allocated": "true",
             "ip_address": ",".join(ips),
             "mac_address": mac or f"0a:00:{zlib.crc32(ips[0].encode()).to_bytes(4).hex(':')}",
-            "cidr": subnet.cidr_block,
-            "gateway": subnet.gateway,
+            "cidr": subnet.spec.cidr_block,
+            "gateway": subnet.spec.gateway,
             "logical_switch": subnet.name,
             "logical_router": subnet.vpc,
         }
@@ -279,9 +279,9 @@ def _is_bound(subnet: Subnet, namespace: KubeObject) -> bool:
 
 
 def _check_fixed_address(address: str, subnet: Subnet, taken: set[str]) -> None:
-    if not in_networks(address, subnet.cidr_block):
+    if not in_networks(address, subnet.spec.cidr_block):
         raise _NoNetworkError(tr("{address} is not in Subnet {name}", address=address, name=subnet.name))
-    if address in taken or address in split_addresses(subnet.gateway):
+    if address in taken or address in split_addresses(subnet.spec.gateway):
         raise _NoNetworkError(tr("{address} is in use", address=address))
 
 
@@ -326,7 +326,7 @@ def _ip_pool(pod: ObjectManifest, provider: str, subnet: Subnet, pools: Sequence
 def _pool_address(pool: IPPool, cidr: str, subnet: Subnet, earlier: Sequence[str], taken: set[str]) -> str:
     """Return the earlier address if the IPPool has it, or else its lowest free one. Raises _NoNetworkError."""
     kept = of_family((ip for ip in earlier if in_ranges(ip, pool.spec.ips)), cidr)
-    unavailable = [*subnet.excluded_ips, *split_addresses(subnet.gateway), *taken]
+    unavailable = [*subnet.spec.exclude_ips, *split_addresses(subnet.spec.gateway), *taken]
     address = kept or lowest_pool_address(cidr, unavailable, pool.spec.ips)
     if not address:
         raise _NoNetworkError(tr("IPPool {name} has no free address", name=pool.name))
@@ -335,7 +335,9 @@ def _pool_address(pool: IPPool, cidr: str, subnet: Subnet, earlier: Sequence[str
 
 def _free_address(cidr: str, subnet: Subnet, taken: set[str]) -> str:
     """Return the lowest address that is neither taken nor excluded. Raises _NoNetworkError."""
-    address = lowest_free_address(cidr, [*subnet.excluded_ips, *split_addresses(subnet.gateway), *taken])
+    address = lowest_free_address(
+        cidr, [*subnet.spec.exclude_ips, *split_addresses(subnet.spec.gateway), *taken]
+    )
     if not address:
         raise _NoNetworkError(tr("Subnet {name} has no free address", name=subnet.name))
     return address

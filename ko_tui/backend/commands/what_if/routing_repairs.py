@@ -57,12 +57,12 @@ def repair_egress(connection: FailedConnection) -> Iterator[Edit]:
     gateways = {name: gateway for name, gateway in all_gateways.items() if gateway.spec.vpc == pod.vpc}
     if connection.reach.key in ("no_route", "own_hop"):
         hops = [gateway.spec.lan_ip for gateway in gateways.values()]
-        hops += [subnet.gateway for subnet in external_subnets.values()]
+        hops += [subnet.spec.gateway for subnet in external_subnets.values()]
         yield from _routes_to_gateways(connection, merge_lists(*hops))
     subnet = connection.objects(Subnet).get(pod.switch)
     if (
         subnet
-        and subnet.gateway_type == "centralized"
+        and subnet.spec.gateway_type == "centralized"
         and not ready_gateway_nodes(connection.cluster, subnet)
     ):
         yield edit_spec("Subnet", subnet.raw, {"gatewayNode": pod.node})
@@ -137,7 +137,7 @@ def _floating_ips(connection: FailedConnection) -> Iterator[Sequence[Edit]]:
 
 
 def _highest_free_address(cluster: Cluster, subnet: Subnet) -> str | None:
-    network = parse_networks(subnet.cidr_block)[0]
+    network = parse_networks(subnet.spec.cidr_block)[0]
     candidates = (
         str(network[-offset]) for offset in range(2, min(network.num_addresses, _MAX_EIP_CANDIDATES))
     )
@@ -181,7 +181,7 @@ def _link_addresses(vpcs: Mapping[str, Vpc], first: str, second: str) -> dict[st
     existing = {
         (vpc.name, peering.remote_vpc): peering.local_address.split(",")[0]
         for vpc in vpcs.values()
-        for peering in vpc.peerings
+        for peering in vpc.spec.vpc_peerings
     }
     taken = list(existing.values())
     first_address = existing.get((first, second))
@@ -205,10 +205,11 @@ def _peer_with(vpc: Vpc, remote: Endpoint, link_addresses: Mapping[str, str], de
     route = _host_route(address, link_addresses[remote.vpc])
     additions: dict[str, Spec] = {}
     if not any(
-        old.next_hop == route["nextHopIP"] and in_networks(address, old.cidr) for old in vpc.static_routes
+        old.next_hop == route["nextHopIP"] and in_networks(address, old.cidr)
+        for old in vpc.spec.static_routes
     ):
         additions["staticRoutes"] = route
-    if all(peering.remote_vpc != remote.vpc for peering in vpc.peerings):
+    if all(peering.remote_vpc != remote.vpc for peering in vpc.spec.vpc_peerings):
         additions["vpcPeerings"] = {"remoteVpc": remote.vpc, "localConnectIP": link_addresses[vpc.name]}
     if vpc.name == default_vpc:  # its policies send every other destination to a node
         match = f"ip4.dst == {address}"

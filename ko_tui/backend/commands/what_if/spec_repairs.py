@@ -31,9 +31,11 @@ _EGRESS_PRIORITY = 29300  # below Kube-OVN's policies for subnets and nodes, abo
 def _repair_subnet(_: Cluster, item: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Allow the other address into a private subnet, or add an ACL for the packet."""
     subnet = Subnet(item)
-    if subnet.private:
-        other = cause.target if in_networks(cause.peer.address, subnet.cidr_block) else cause.peer.address
-        yield {"allowSubnets": [*subnet.allowed_subnets, host_cidr(other)]}
+    if subnet.spec.private:
+        other = (
+            cause.target if in_networks(cause.peer.address, subnet.spec.cidr_block) else cause.peer.address
+        )
+        yield {"allowSubnets": [*subnet.spec.allow_subnets, host_cidr(other)]}
     if acls := item.spec.get("acls"):
         is_ingress = cause.direction == "ingress"
         acl = {

@@ -146,20 +146,20 @@ def _checked_for_overlaps(context: ValidationContext, subnet: Subnet) -> ObjectM
         f"Subnet {other.name}"
         for other in objects_of(context.cluster, Subnet)
         if other.name != subnet.name
-        and (other.spec.vpc, other.vlan) == (subnet.vpc, subnet.vlan)
-        and _overlap(other.cidr_block, subnet.cidr_block)
+        and (other.spec.vpc, other.spec.vlan) == (subnet.vpc, subnet.vlan)
+        and _overlap(other.spec.cidr_block, subnet.cidr_block)
     ]
-    if not subnet.vlan and subnet.vpc == controller_flags(context.cluster).cluster_router:
+    if not subnet.spec.vlan and subnet.vpc == controller_flags(context.cluster).cluster_router:
         nodes = objects_of(context.cluster, Node)
         owners += [
             f"Node {node.name}"
             for node in nodes
-            if any(in_networks(ip, subnet.cidr_block) for ip in node.internal_ips)
+            if any(in_networks(ip, subnet.spec.cidr_block) for ip in node.internal_ips)
         ]
     if not owners:
         return context.manifest
     problem = tr(
-        "spec.cidrBlock is {cidr}, which overlaps with {owner}", cidr=subnet.cidr_block, owner=owners[0]
+        "spec.cidrBlock is {cidr}, which overlaps with {owner}", cidr=subnet.spec.cidr_block, owner=owners[0]
     )
     if context.release not in ((1, 14), (1, 15)):
         raise InvalidFieldError(problem)
@@ -192,7 +192,7 @@ def _with_own_addresses(context: ValidationContext, subnet: Subnet) -> ObjectMan
     )
     reserved: list[str] = []
     for prefix, is_needed, fields in (
-        ("u2oInterconnection", subnet.u2o_interconnection, requests),
+        ("u2oInterconnection", subnet.spec.u2o_interconnection, requests),
         ("mcastQuerier", manifest.spec.get("enableMulticastSnoop"), []),
     ):
         if not is_needed:

@@ -70,7 +70,7 @@ def delete_subnet(cluster: Cluster, manifest: ObjectManifest, transaction: North
 def _note_old_addresses(work: Reconciliation, subnet: Subnet) -> None:
     pods = [holder.addresses for holder in holders_in(work.cluster, subnet) if isinstance(holder, IP)]
     is_outside = any(
-        not in_networks(address, subnet.cidr_block) for addresses in pods for address in addresses
+        not in_networks(address, subnet.spec.cidr_block) for addresses in pods for address in addresses
     )
     if is_outside or (pods and "gateway" in work.manifest.changed_fields):
         work.notes.append(
@@ -96,9 +96,9 @@ def put_vlan(cluster: Cluster, manifest: ObjectManifest, transaction: Northbound
     with reconciling(cluster, manifest, transaction) as work:
         work.report_node_fields("id", "provider")
         for subnet in work.objects(Subnet):
-            if subnet.vlan != manifest.name:
+            if subnet.spec.vlan != manifest.name:
                 continue
             if port := work.draft.named(SWITCH_PORT, f"localnet.{subnet.name}"):
                 port["tag"] = Vlan(manifest.as_object()).tag
-            elif subnet.gateway and not work.draft.named(SWITCH, subnet.name):
+            elif subnet.spec.gateway and not work.draft.named(SWITCH, subnet.name):
                 put_switch(work, subnet)

@@ -90,7 +90,7 @@ def service_refs(cluster: Cluster) -> dict[str, ObjectRef]:
     return {
         address: ObjectRef("Service", service.name, namespace=service.namespace)
         for service in services
-        for address in (*service.cluster_ips, *service.external_ips)
+        for address in (*service.cluster_ips, *service.spec.external_ips)
     }
 
 

@@ -24,10 +24,10 @@ def describe_subnet_rules(cluster: Cluster, name: str) -> str:
     except NotFoundError:
         return ""
     rules = []
-    if subnet.acls:
-        rules.append(plural(len(subnet.acls), "{count} ACL of its own", "{count} ACLs of its own"))
-    if subnet.private and subnet.allowed_subnets:
-        rules.append(tr("private: only {allowed} may connect", allowed=", ".join(subnet.allowed_subnets)))
-    elif subnet.private:
+    if subnet.spec.acls:
+        rules.append(plural(len(subnet.spec.acls), "{count} ACL of its own", "{count} ACLs of its own"))
+    if subnet.spec.private and subnet.spec.allow_subnets:
+        rules.append(tr("private: only {allowed} may connect", allowed=", ".join(subnet.spec.allow_subnets)))
+    elif subnet.spec.private:
         rules.append(tr("private: other subnets cannot connect"))
     return join("; ", rules)

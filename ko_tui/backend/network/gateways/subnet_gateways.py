@@ -40,10 +40,14 @@ class NoGatewayNode(ObjectProblem, frozen=True):
 @SubnetGateway.check_kinds(Subnet)
 def check_gateway_nodes(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that a centralized subnet has a gateway node that is ready."""
-    if subnet.gateway_type != "centralized" or not is_in_service(model, subnet):
+    if subnet.spec.gateway_type != "centralized" or not is_in_service(model, subnet):
         return
-    names = [subnet.active_gateway] if subnet.active_gateway else list(filter(None, subnet.gateway_nodes))
-    if not names and subnet.has_gateway_node_selectors:
+    names = (
+        [subnet.status.activate_gateway]
+        if subnet.active_gateway
+        else list(filter(None, subnet.gateway_nodes))
+    )
+    if not names and subnet.spec.gateway_node_selectors:
         return  # which nodes are selected is not known
     if not any((node := model.object(Node, name)) and node.is_ready for name in names):
         yield NoGatewayNode(subject, ", ".join(names) or tr("none"))

@@ -38,10 +38,10 @@ class UnroutedVip(ObjectProblem, frozen=True):
 @ObjectStatus.check_kinds(Subnet)
 def check_vips(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that a routing policy has each VIP of a distributed subnet of the default VPC."""
-    is_distributed = subnet.gateway_type == "distributed" and not subnet.vlan
+    is_distributed = subnet.spec.gateway_type == "distributed" and not subnet.spec.vlan
     if is_distributed and subnet.vpc == model.flags.cluster_router and is_in_service(model, subnet):
         vips = _vips_without_policy(model)
-        yield from (UnroutedVip(subject, vip) for vip in vips if in_networks(vip, subnet.cidr_block))
+        yield from (UnroutedVip(subject, vip) for vip in vips if in_networks(vip, subnet.spec.cidr_block))
 
 
 @fact(ROUTES)

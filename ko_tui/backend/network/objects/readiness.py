@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -37,7 +37,6 @@ class Unready(ObjectProblem, frozen=True):
     """``link`` is to the object that it lacks or waits for. ``held`` are the nodes and pods that wait for it."""
 
     key = "object.not_ready"
-    is_shared = True
     title = N_("{kind} {name} is not ready")
     many = N_("{count} objects of kind {kind} are not ready")
     evidence = "{reason}"
@@ -58,6 +57,10 @@ class Unready(ObjectProblem, frozen=True):
         if link := self.link:
             facts |= {"target": link.kind, "refers_to": link.name, "field": link.field}
         return facts
+
+    @property
+    def related(self) -> Iterable[str]:
+        return self.held
 
     def explains(self, other: Problem) -> bool:
         if isinstance(other, Unready) and other.link:

@@ -16,7 +16,7 @@ _NODE_PRIORITY = 3000
 
 def private_acls(subnet: Subnet, node_cidrs: Sequence[str]) -> Iterator[AclSpec]:
     """Yield the ACLs that allow only the subnet itself, the nodes and ``allowSubnets``, if it is private."""
-    if not subnet.private:
+    if not subnet.spec.private:
         return
     yield AclSpec("to-lport", _PRIVATE_DROP_PRIORITY, "ip", "drop")
     for cidr in subnet.cidrs:
@@ -25,7 +25,7 @@ def private_acls(subnet: Subnet, node_cidrs: Sequence[str]) -> Iterator[AclSpec]
         for node_cidr in node_cidrs:
             if ip_field(node_cidr) == ip:
                 yield AclSpec("to-lport", _NODE_PRIORITY, f"{ip}.src == {node_cidr}")
-        for allowed in map(str.strip, subnet.allowed_subnets):
+        for allowed in map(str.strip, subnet.spec.allow_subnets):
             if allowed and ip_field(allowed) == ip:
                 match = f"({_between(cidr, allowed)}) || ({_between(allowed, cidr)})"
                 yield AclSpec("to-lport", _PRIVATE_ALLOW_PRIORITY, match)
@@ -38,11 +38,11 @@ def custom_acls(subnet: Subnet, private: Iterable[AclSpec]) -> list[AclSpec]:
 
 
 def _listed_acls(subnet: Subnet) -> Iterator[AclSpec]:
-    if subnet.acls and subnet.allows_east_west_traffic:
+    if subnet.spec.acls and subnet.spec.allow_ew_traffic:
         for cidr in subnet.cidrs:
             for direction in DIRECTIONS:
                 yield AclSpec(direction.acl_direction, _EAST_WEST_PRIORITY, _between(cidr, cidr), "allow")
-    for acl in subnet.acls:
+    for acl in subnet.spec.acls:
         yield AclSpec(
             "to-lport" if acl.direction == "to-lport" else "from-lport", acl.priority, acl.match, acl.action
         )

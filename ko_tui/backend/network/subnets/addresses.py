@@ -5,7 +5,7 @@ A pod, Vip or EIP may ask for an address in ``excludeIps``.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import chain
 
 from ko_tui.backend.access.kinds.base import AddressHolder
@@ -83,7 +83,6 @@ class ExcludedInUnderlay(ExcludedAddress, frozen=True):
 
 class DuplicateAddress(AddressProblem, frozen=True):
     key = "address.duplicate"
-    is_shared = True
     title = N_("{address} is assigned twice")
     many = N_("{count} addresses are assigned twice")
     evidence = "{seen}"
@@ -93,6 +92,10 @@ class DuplicateAddress(AddressProblem, frozen=True):
     @property
     def label(self) -> str:
         return self.address
+
+    @property
+    def related(self) -> Iterable[str]:
+        return (self.address,)
 
     def explains(self, other: Problem) -> bool:
         return isinstance(other, SharedAddress) and other.address == self.address
@@ -174,4 +177,4 @@ def check_exclusions(model: Model, subject: ObjectSubject, subnet: Subnet) -> It
     own = odd_addresses_by_subnet(model).get(subnet.name, ())
     covered = [f"{odd.address} ({odd.claim.pod})" for odd in own if odd.why == "excluded" and odd.claim.pod]
     if covered and any(odd.why == "duplicate" and _is_lasting(model, odd) for odd in own):
-        yield ExcludesUsed(subject, ", ".join(subnet.excluded_ips), join_first(covered, ", "))
+        yield ExcludesUsed(subject, ", ".join(subnet.spec.exclude_ips), join_first(covered, ", "))

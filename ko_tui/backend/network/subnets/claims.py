@@ -68,11 +68,13 @@ class SubnetLayout(Struct, frozen=True, dict=True):
 
 def _layout_entries(subnet: Subnet) -> Iterator[tuple[str, SubnetLayout]]:
     if not subnet.is_rejected:
-        has_router_port = has_port(subnet.provider) and (not subnet.vlan or subnet.logical_gateway)
-        excluded = tuple(subnet.excluded_ips)
+        has_router_port = has_port(subnet.provider) and (not subnet.spec.vlan or subnet.spec.logical_gateway)
+        excluded = tuple(subnet.spec.exclude_ips)
         yield (
             subnet.name,
-            SubnetLayout(subnet.cidr_block, subnet.gateway, excluded, has_router_port, bool(subnet.vlan)),
+            SubnetLayout(
+                subnet.spec.cidr_block, subnet.spec.gateway, excluded, has_router_port, bool(subnet.spec.vlan)
+            ),
         )
 
 

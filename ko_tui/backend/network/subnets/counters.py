@@ -105,7 +105,7 @@ def check_free(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator
     for version in (4, 6):
         family = f"IPv{version}"
         used = subnet.used_ips(version)
-        if used and subnet.available_ips(version) == 0 and subnet.protocol in (family, "Dual", ""):
+        if used and subnet.available_ips(version) == 0 and subnet.spec.protocol in (family, "Dual", ""):
             yield SubnetFull(subject, family, int(used))
             return
 

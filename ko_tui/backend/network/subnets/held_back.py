@@ -24,7 +24,6 @@ from ko_tui.ovn.addresses import AddressRanges, packed
 
 class NodeInSubnet(ObjectProblem, frozen=True):
     key = "address.node"
-    is_shared = True
     title = N_("The address of node {name} is inside Subnet {subnet}")
     many = N_("The addresses of {count} nodes are inside a subnet")
     evidence = "{address}, {subnet} ({cidr})"
@@ -36,6 +35,10 @@ class NodeInSubnet(ObjectProblem, frozen=True):
 
     @property
     def held(self) -> Collection[str]:
+        return (self.subject.name,)
+
+    @property
+    def related(self) -> Iterable[str]:
         return (self.subject.name,)
 
     def explains(self, other: Problem) -> bool:
@@ -78,7 +81,7 @@ def held_back_by(model: Model, subnet: Subnet) -> frozenset[str]:
 
 
 def _held_nodes(model: Model, subnet: Subnet) -> Iterator[str]:
-    if subnet.vlan or subnet.vpc not in ("", model.flags.cluster_router):
+    if subnet.spec.vlan or subnet.vpc not in ("", model.flags.cluster_router):
         return
     networks = AddressRanges(subnet.cidrs)
     for node in model.objects(Node):

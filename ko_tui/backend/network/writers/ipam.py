@@ -46,7 +46,7 @@ def allocate(
     for field in requests:
         _check_available(field, subnet, holders)
     pools = [pool for pool in objects_of(cluster, IPPool) if pool.spec.subnet == subnet.name]
-    unavailable = [*holders, *reserved, *subnet.excluded_ips, *subnet.gateway.split(",")]
+    unavailable = [*holders, *reserved, *subnet.spec.exclude_ips, *subnet.spec.gateway.split(",")]
     unavailable += [entry for pool in pools for entry in pool.spec.ips]
     addresses = [
         of_family((field.value for field in requests), cidr) or lowest_free_address(cidr, unavailable)
@@ -83,7 +83,7 @@ def check_in_subnet(field: ManifestField, subnet: Subnet) -> None:
                     "{path} is {value}, which is not within {cidr}",
                     path=field.path,
                     value=field.shown,
-                    cidr=subnet.cidr_block,
+                    cidr=subnet.spec.cidr_block,
                 )
             )
 

@@ -58,7 +58,9 @@ def put_switch(work: Reconciliation, subnet: Subnet) -> None:
         return
     _leave_old_u2o_router(work, subnet)
     switch = work.draft.ensure(SWITCH, subnet.name, external_ids=VENDOR_IDS)
-    gateways = (subnet.u2o_interconnection and subnet.u2o_interconnection_ips) or subnet.gateway.split(",")
+    gateways = (
+        subnet.spec.u2o_interconnection and subnet.u2o_interconnection_ips
+    ) or subnet.spec.gateway.split(",")
     _put_router_port(work, subnet, router, gateways)
     put_multicast_querier(work, subnet, switch)
     put_dhcp_options(work, subnet, gateways)
@@ -66,7 +68,7 @@ def put_switch(work: Reconciliation, subnet: Subnet) -> None:
         for balancer in vpc_balancers(work, subnet.vpc):
             (link if subnet.spec.enable_lb is not False else unlink)(switch, "load_balancer", balancer)
     _put_routing(work, subnet, router)
-    if subnet.vlan:
+    if subnet.spec.vlan:
         put_localnet_port(work, subnet)
     else:
         put_overlay_sets(work, subnet.vpc)
@@ -78,7 +80,7 @@ def remove_switch(work: Reconciliation, subnet: Subnet) -> None:
     """Remove all rows of a deleted Subnet."""
     if router := work.draft.named(ROUTER, subnet.spec.vpc):
         _remove_routing(work, subnet, router)
-        if not subnet.vlan:
+        if not subnet.spec.vlan:
             put_overlay_sets(work, subnet.vpc)
     disconnect(work.draft, subnet.name, subnet.vpc)
     remove_dhcp_options(work, subnet)
@@ -87,7 +89,7 @@ def remove_switch(work: Reconciliation, subnet: Subnet) -> None:
 
 def source_routes(subnet: Subnet, table: str) -> list[StaticRoute]:
     """Return the routes from a Subnet of a custom VPC to its own gateway."""
-    gateways = subnet.gateway.split(",")
+    gateways = subnet.spec.gateway.split(",")
     return [
         StaticRoute("src-ip", cidr, hop, table) for cidr in subnet.cidrs if (hop := of_family(gateways, cidr))
     ]
@@ -100,7 +102,7 @@ def route_table(subnet: Subnet) -> str:
 def _leave_old_u2o_router(work: Reconciliation, subnet: Subnet) -> None:
     old_vpc = subnet.status.u2o_interconnection_vpc
     router = work.draft.named(ROUTER, old_vpc) if old_vpc else None
-    if router is not None and not (subnet.u2o_interconnection and old_vpc == subnet.vpc):
+    if router is not None and not (subnet.spec.u2o_interconnection and old_vpc == subnet.vpc):
         disconnect(work.draft, subnet.name, old_vpc)
         if old_vpc == subnet.vpc:
             remove_u2o_policies(work, subnet, router)
@@ -112,13 +114,13 @@ def _put_router_port(work: Reconciliation, subnet: Subnet, router: Row, gateways
     """Connect the switch to its router, or disconnect it. The port to an external network belongs to the Vpc."""
     vpc = work.object(Vpc, subnet.vpc)
     is_external = subnet.name == work.flags.external_gateway_switch and vpc and vpc.spec.enable_external
-    if is_external and not subnet.logical_gateway and (subnet.vlan or not work.manifest.is_new):
+    if is_external and not subnet.spec.logical_gateway and (subnet.spec.vlan or not work.manifest.is_new):
         return
     if not subnet.is_routed:
         disconnect(work.draft, subnet.name, subnet.vpc)
         return
     networks = with_prefix_lengths(gateways, subnet.cidrs)
-    mac = subnet.status.u2o_interconnection_mac if subnet.u2o_interconnection else ""
+    mac = subnet.status.u2o_interconnection_mac if subnet.spec.u2o_interconnection else ""
     port = connect(work.draft, subnet.name, router, networks)
     port.update(networks=networks, mac=mac or port["mac"])
     put_router_advertisements(subnet, port)
@@ -126,8 +128,8 @@ def _put_router_port(work: Reconciliation, subnet: Subnet, router: Row, gateways
 
 def _put_routing(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     _put_route_table(work, subnet)
-    is_underlay = bool(subnet.vlan) and not subnet.logical_gateway
-    if is_underlay and subnet.u2o_interconnection:
+    is_underlay = bool(subnet.spec.vlan) and not subnet.spec.logical_gateway
+    if is_underlay and subnet.spec.u2o_interconnection:
         put_u2o_policies(work, subnet, router)
     if subnet.vpc != work.flags.cluster_router:
         _put_custom_routing(work, subnet, router)
@@ -136,14 +138,14 @@ def _put_routing(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     elif not is_underlay:
         put_gateway(work, subnet, router)
     else:
-        if not subnet.u2o_interconnection:
+        if not subnet.spec.u2o_interconnection:
             remove_u2o_policies(work, subnet, router)
         put_service_policies(work, subnet, router)
 
 
 def _put_route_table(work: Reconciliation, subnet: Subnet) -> None:
     port = work.draft.named(ROUTER_PORT, f"{subnet.vpc}-{subnet.name}")
-    if port is not None and (not subnet.vlan or subnet.u2o_interconnection):
+    if port is not None and (not subnet.spec.vlan or subnet.spec.u2o_interconnection):
         port["options"].pop("route_table", None)
         port["options"] |= {"route_table": table} if (table := route_table(subnet)) else {}
 
@@ -159,7 +161,7 @@ def _put_custom_routing(work: Reconciliation, subnet: Subnet, router: Row) -> No
 def _remove_routing(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     remove_u2o_policies(work, subnet, router)
     is_default = subnet.vpc == work.flags.cluster_router
-    if is_default and subnet.vlan and not subnet.logical_gateway:
+    if is_default and subnet.spec.vlan and not subnet.spec.logical_gateway:
         return
     for cidr in subnet.cidrs:
         rows = policies_of(

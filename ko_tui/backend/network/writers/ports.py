@@ -33,10 +33,10 @@ def subnet_ports(subnet: Subnet, flags: ControllerFlags) -> SubnetPorts:
     dhcp_options = tuple((column, uuid) for column, uuid in uuids if uuid and spec.enable_dhcp)
     if subnet.vpc != flags.cluster_router:
         return SubnetPorts(False, False, dhcp_options)
-    if not subnet.vlan or subnet.logical_gateway:
-        return SubnetPorts(True, subnet.gateway_type != "centralized", dhcp_options)
+    if not subnet.spec.vlan or subnet.spec.logical_gateway:
+        return SubnetPorts(True, subnet.spec.gateway_type != "centralized", dhcp_options)
     has_load_balancers = flags.enable_lb is not False and spec.enable_lb
-    return SubnetPorts(False, subnet.u2o_interconnection and not has_load_balancers, dhcp_options)
+    return SubnetPorts(False, subnet.spec.u2o_interconnection and not has_load_balancers, dhcp_options)
 
 
 def port_addresses(pod: Pod, nic: Endpoint) -> list[str]:

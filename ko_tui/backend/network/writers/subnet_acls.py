@@ -39,7 +39,7 @@ def _wanted_rows(work: Reconciliation, subnet: Subnet) -> Iterator[dict[str, Any
     for acl in private:
         logging = {"name": subnet.name[:_MAX_NAME_LENGTH], "log": True, "severity": "warning"}
         yield _columns(work, subnet, acl) | (logging if acl.action == "drop" else {})
-    for index, entry in enumerate(subnet.acls):
+    for index, entry in enumerate(subnet.spec.acls):
         work.notes += invalid_match_notes(f"spec.acls[{index}]", entry.match)
     for acl in custom_acls(subnet, private):
         columns = _columns(work, subnet, acl)

@@ -45,8 +45,8 @@ def put_gateway(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     """Write the policies of a Subnet in the default VPC. Raises InvalidFieldError if it has no gateway node."""
     _remove_other_matches(work, subnet, router, SUBNET_PRIORITY, "dst")
     put_subnet_policies(work, subnet, router)
-    if subnet.gateway_type == "distributed":
-        if subnet.gateway_node or subnet.active_gateway:
+    if subnet.spec.gateway_type == "distributed":
+        if subnet.spec.gateway_node or subnet.status.activate_gateway:
             _remove_centralized(work, subnet, router)
         _put_distributed(work, subnet, router)
     else:
@@ -55,7 +55,7 @@ def put_gateway(work: Reconciliation, subnet: Subnet, router: Row) -> None:
 
 def remove_gateway(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     """Remove the policies and port groups of a Subnet's gateway."""
-    if subnet.gateway_type == "distributed":
+    if subnet.spec.gateway_type == "distributed":
         _remove_distributed(work, subnet, router)
     else:
         _remove_centralized(work, subnet, router)
@@ -153,7 +153,9 @@ def _put_centralized(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     if not ready:
         raise InvalidFieldError(tr("none of its gateway nodes is ready"))
     active = (
-        ready if subnet.ecmp else [node for node in ready if node.name == subnet.active_gateway] or ready[:1]
+        ready
+        if subnet.spec.enable_ecmp
+        else [node for node in ready if node.name == subnet.status.activate_gateway] or ready[:1]
     )
     for cidr in subnet.cidrs:
         if hops := {node.name: hop for node in active if (hop := join_address(node, cidr))}:
@@ -166,7 +168,7 @@ def _put_centralized(work: Reconciliation, subnet: Subnet, router: Row) -> None:
 def _gateway_nodes(work: Reconciliation, subnet: Subnet) -> list[Node]:
     """Return the nodes of ``gatewayNode`` in that order or, without it, those of ``gatewayNodeSelectors``."""
     nodes = {node.name: node for node in work.nodes}
-    if subnet.gateway_node:
+    if subnet.spec.gateway_node:
         return [nodes[name] for name in subnet.gateway_nodes if name in nodes]
     selectors = subnet.spec.gateway_node_selectors
     selected = [
@@ -174,7 +176,11 @@ def _gateway_nodes(work: Reconciliation, subnet: Subnet) -> list[Node]:
         for node in nodes.values()
         if any(selector_matches(selector, node.labels) for selector in selectors)
     ]
-    if len(selected) > 1 and not subnet.ecmp and all(node.name != subnet.active_gateway for node in selected):
+    if (
+        len(selected) > 1
+        and not subnet.spec.enable_ecmp
+        and all(node.name != subnet.status.activate_gateway for node in selected)
+    ):
         work.notes.append(
             tr(
                 "Kube-OVN chooses any selected node as the gateway of Subnet {name}. This prediction uses {node}.",

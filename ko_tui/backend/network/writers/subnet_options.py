@@ -58,7 +58,7 @@ def remove_dhcp_options(work: Reconciliation, subnet: Subnet) -> None:
 
 
 def _mtu(work: Reconciliation, subnet: Subnet) -> int:
-    header = 0 if subnet.vlan else _TUNNEL_HEADERS.get(work.flags.network_type, _GENEVE_HEADER)
+    header = 0 if subnet.spec.vlan else _TUNNEL_HEADERS.get(work.flags.network_type, _GENEVE_HEADER)
     return subnet.spec.mtu or _ETHERNET_MTU - header
 
 

@@ -44,7 +44,7 @@ def put_localnet_port(work: Reconciliation, subnet: Subnet) -> None:
     An existing one gets its tag from the update of the Vlan, which only follows if ``status.subnets`` lacks the Subnet.
     A Vlan keeps listing a Subnet that left it, so a Subnet that returns keeps the tag of the other Vlan.
     """
-    vlan = work.object(Vlan, subnet.vlan)
+    vlan = work.object(Vlan, subnet.spec.vlan)
     if vlan is None:
         return
     options = {"network_name": vlan.spec.provider}
@@ -62,7 +62,7 @@ def put_localnet_port(work: Reconciliation, subnet: Subnet) -> None:
 def put_overlay_sets(work: Reconciliation, vpc: str) -> None:
     """Write the address sets with the CIDRs of a VPC's overlay subnets, which exist since 1.15."""
     if work.release >= (1, 15):
-        cidrs = [cidr for subnet in work.subnets_of(vpc) if not subnet.vlan for cidr in subnet.cidrs]
+        cidrs = [cidr for subnet in work.subnets_of(vpc) if not subnet.spec.vlan for cidr in subnet.cidrs]
         _put_sets(work, f"{vpc}.u2o_overlay_cidrs", cidrs, {"isU2OOverlayCIDRs": "true", "vpc": vpc})
 
 
@@ -102,7 +102,7 @@ def _u2o_policies(
     work: Reconciliation, subnet: Subnet, cidr: str
 ) -> Iterator[tuple[RouterPolicy, Mapping[str, str]]]:
     ip = ip_field(cidr)
-    gateway = (of_family(subnet.gateway.split(","), cidr),)
+    gateway = (of_family(subnet.spec.gateway.split(","), cidr),)
     source = f"{ip}.src == {cidr}"
     destination = f"{ip}.dst == {cidr}"
     nodes = match_name(f"{subnet.name}.u2o_exclude_ip.{ip}")
@@ -134,7 +134,7 @@ def put_service_policies(work: Reconciliation, subnet: Subnet, router: Row) -> N
     """Send the traffic for Services to each pod's node, if a U2O Subnet has no load balancers. Otherwise undo that."""
     group_ids = {"lr": subnet.vpc, "ls": subnet.name, "u2o": "true"}
     has_balancers = work.flags.enable_lb is not False and subnet.spec.enable_lb
-    if has_balancers or not subnet.u2o_interconnection:
+    if has_balancers or not subnet.spec.u2o_interconnection:
         remove_policies(
             work.draft, router, policies_of(work.draft, router, {"subnet": subnet.name, **_SERVICE_IDS})
         )

@@ -105,7 +105,7 @@ def _default_external_subnet(work: Reconciliation) -> Subnet | None:
     subnet = (
         work.subnet(work.flags.external_gateway_switch) if work.flags.enable_eip_snat is not False else None
     )
-    return None if subnet is None or subnet.logical_gateway else subnet
+    return None if subnet is None or subnet.spec.logical_gateway else subnet
 
 
 def _wait_for(work: Reconciliation, subnet: str) -> None:
@@ -166,10 +166,10 @@ def _put_bfd_session(work: Reconciliation, vpc: Vpc, external: Subnet | None) ->
         if vpc.status.enable_bfd:
             _remove_bfd_sessions(work, port)
         return
-    if not vpc.status.enable_bfd and any(subnet.ecmp for subnet in work.subnets_of(vpc.name)):
+    if not vpc.status.enable_bfd and any(subnet.spec.enable_ecmp for subnet in work.subnets_of(vpc.name)):
         raise cannot_apply(f"Vpc {vpc.name}: spec.enableBfd")
     if external is not None:
-        session = {"logical_port": port, "dst_ip": of_family(external.gateway.split(","), "0.0.0.0")}
+        session = {"logical_port": port, "dst_ip": of_family(external.spec.gateway.split(","), "0.0.0.0")}
         if not work.draft.find("BFD", None, **session):
             work.draft.add("BFD", **session, **_BFD_TIMERS)
 

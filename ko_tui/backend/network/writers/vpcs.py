@@ -116,8 +116,10 @@ def put_router(work: Reconciliation, old: Vpc, vpc: Vpc) -> Row:
 
 
 def _learns_from_arp_requests(work: Reconciliation, vpc: Vpc) -> bool:
-    has_u2o = any(subnet.vlan and subnet.u2o_interconnection for subnet in work.subnets_of(vpc.name))
-    return bool(vpc.spec.enable_external or has_u2o or (vpc.peerings and work.release == (1, 15)))
+    has_u2o = any(
+        subnet.spec.vlan and subnet.spec.u2o_interconnection for subnet in work.subnets_of(vpc.name)
+    )
+    return bool(vpc.spec.enable_external or has_u2o or (vpc.spec.vpc_peerings and work.release == (1, 15)))
 
 
 def _bfd_sessions(vpc: Vpc) -> set[str]:
@@ -125,12 +127,12 @@ def _bfd_sessions(vpc: Vpc) -> set[str]:
 
 
 def _put_peerings(work: Reconciliation, router: Row, old: Vpc, vpc: Vpc) -> None:
-    for peering in vpc.peerings:
+    for peering in vpc.spec.vpc_peerings:
         name = f"{vpc.name}-{peering.remote_vpc}"
         port = add_router_port(work.draft, router, name, peer=f"{peering.remote_vpc}-{vpc.name}")
         port["networks"] = tuple(peering.local_address.split(","))
-    for remote in {peering.remote_vpc for peering in old.peerings} - {
-        peering.remote_vpc for peering in vpc.peerings
+    for remote in {peering.remote_vpc for peering in old.spec.vpc_peerings} - {
+        peering.remote_vpc for peering in vpc.spec.vpc_peerings
     }:
         remove_port(work.draft, ROUTER_PORT, f"{vpc.name}-{remote}")
 
@@ -144,7 +146,7 @@ def own_routes(vpc: Vpc) -> list[StaticRoute]:
             route.next_hop,
             route.route_table,
         )
-        for route in vpc.static_routes
+        for route in vpc.spec.static_routes
     ]
 
 
@@ -175,8 +177,8 @@ def _implied_routes(work: Reconciliation, router: Row, vpc: Vpc) -> Iterator[Sta
                 yield from source_routes(subnet, "")
         return
     join = work.subnet(work.flags.node_switch)
-    gateways = join.gateway.split(",") if join else []
-    for table in dict.fromkeys(("", *(route.route_table for route in vpc.static_routes))):
+    gateways = join.spec.gateway.split(",") if join else []
+    for table in dict.fromkeys(("", *(route.route_table for route in vpc.spec.static_routes))):
         for gateway in gateways:
             yield StaticRoute("dst-ip", "::/0" if ":" in gateway else "0.0.0.0/0", gateway, table)
     translated = {row["logical_ip"] for row in work.draft.children(router, "nat", "NAT")}
@@ -188,7 +190,7 @@ def _implied_routes(work: Reconciliation, router: Row, vpc: Vpc) -> Iterator[Sta
 def _own_policies(work: Reconciliation, vpc: Vpc) -> list[RouterPolicy]:
     """Return the policies in the spec. 1.14 writes a list of next hops as one invalid address."""
     policies = []
-    for route in vpc.policy_routes:
+    for route in vpc.spec.policy_routes:
         hops = [route.next_hop] if work.release == (1, 14) else route.next_hop.split(",")
         if route.action != "reroute":
             hops = []
@@ -237,9 +239,9 @@ def _is_overwritten(work: Reconciliation, router: Row, policy: RouterPolicy) -> 
 
 
 def _route_notes(work: Reconciliation, old: Vpc, new: Vpc) -> Iterator[str]:
-    for index, policy in enumerate(new.policy_routes):
+    for index, policy in enumerate(new.spec.policy_routes):
         yield from invalid_match_notes(f"spec.policyRoutes[{index}]", policy.match)
-    remote_vpcs = [peering.remote_vpc for peering in new.peerings]
+    remote_vpcs = [peering.remote_vpc for peering in new.spec.vpc_peerings]
     yield from missing_object_notes(work.cluster, "Vpc", remote_vpcs, work.findings)
     hops: dict[StaticRoute, set[str]] = {}
     for route in own_routes(new):
@@ -260,11 +262,13 @@ def _unknown_next_hop_notes(work: Reconciliation, old: Vpc, new: Vpc) -> Iterato
         if endpoint.vpc == new.name
         for ip in endpoint.ips
     }
-    known |= {ip for subnet in work.objects(Subnet) if subnet.vlan for ip in subnet.gateway.split(",")}
+    known |= {
+        ip for subnet in work.objects(Subnet) if subnet.spec.vlan for ip in subnet.spec.gateway.split(",")
+    }
     for route in own_routes(new):
         if route in own_routes(old) or route.next_hop in known:
             continue
-        if not any(in_networks(route.next_hop, peering.local_address) for peering in new.peerings):
+        if not any(in_networks(route.next_hop, peering.local_address) for peering in new.spec.vpc_peerings):
             yield tr(
                 "No port has the next hop {hop}. Its packets are lost unless a device replies to ARP or NDP for it.",
                 hop=route.next_hop,

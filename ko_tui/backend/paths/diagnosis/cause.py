@@ -393,7 +393,9 @@ class _CauseSearch(Struct, frozen=True):
             return None
         reference = ObjectRef("Vpc", router)
         vpc = Vpc(_get(self.cluster, reference))
-        in_spec = {route.cidr for route in vpc.static_routes} | {route.match for route in vpc.policy_routes}
+        in_spec = {route.cidr for route in vpc.spec.static_routes} | {
+            route.match for route in vpc.spec.policy_routes
+        }
         return reference if in_spec & {row.name, stage.match} else replace(row, owner=None)
 
 

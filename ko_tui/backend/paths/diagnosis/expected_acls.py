@@ -117,7 +117,7 @@ class PortFilter:
         groups = (self._get("SecurityGroup", "", name) for name in self._nic.security_groups)
         yield from (("SecurityGroup", group) for group in groups if group)
         subnet = self._get("Subnet", "", self._nic.switch)
-        if subnet and (Subnet(subnet).private or Subnet(subnet).acls):
+        if subnet and (Subnet(subnet).spec.private or Subnet(subnet).spec.acls):
             yield "Subnet", subnet
 
     def _rows(self, peer: Endpoint | None) -> Iterator[tuple[ObjectRef, PolicyRows]]:

@@ -21,8 +21,8 @@ def explain_private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, ment
     For a packet that leaves the subnet, the text lists the allowed destinations. Otherwise it lists the allowed
     sources, and ``mention_peer`` appends that the peer is not one of them.
     """
-    cidr = subnet.cidr_block
-    allowed = ", ".join([cidr, *subnet.allowed_subnets])
+    cidr = subnet.spec.cidr_block
+    allowed = ", ".join([cidr, *subnet.spec.allow_subnets])
     if target and in_networks(peer.address, cidr) and not in_networks(target, cidr):
         return tr(
             "Subnet {name} is private: its pods can connect only to {allowed}.",
@@ -35,7 +35,7 @@ def explain_private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, ment
 
 def subnet_acl_number(subnet: Subnet, stage: Stage) -> int:
     """Return which entry of a Subnet's ``acls`` a flow is made from, counted from 1; 0 if only OVN has that ACL."""
-    for number, acl in enumerate(subnet.acls, 1):
+    for number, acl in enumerate(subnet.spec.acls, 1):
         if stage.priority == acl.priority + ACL_OFFSET and acl.match and acl.match in stage.match:
             return number
     return 0
@@ -48,7 +48,7 @@ def explain_subnet_acl(subnet: Subnet, stage: Stage) -> str:
             "ACL {number} of Subnet {name} drops it: {match}.",
             number=number,
             name=subnet.name,
-            match=subnet.acls[number - 1].match,
+            match=subnet.spec.acls[number - 1].match,
         )
     priority = (stage.priority or ACL_OFFSET) - ACL_OFFSET
     return tr(
@@ -67,7 +67,7 @@ def acl_match(match: str) -> str:
 
 def explain_policy_route(vpc: Vpc, stage: Stage) -> str:
     """Return which router policy drops the packet: an entry of the Vpc's ``policyRoutes``, or one that only OVN has."""
-    for number, route in enumerate(vpc.policy_routes, 1):
+    for number, route in enumerate(vpc.spec.policy_routes, 1):
         if route.match == stage.match:
             return tr(
                 "Policy route {number} of Vpc {name} drops it: {match}.",

@@ -249,7 +249,7 @@ def hidden_behind_nodes(trace: TracedPacket, model: Model) -> Finding | None:
     if not address or leaves_untranslated(trace, model):
         return None
     for subnet in model.objects(Subnet):
-        if subnet.vpc == source.vpc and _is_hidden(subnet) and in_networks(address, subnet.cidr_block):
+        if subnet.vpc == source.vpc and _is_hidden(subnet) and in_networks(address, subnet.spec.cidr_block):
             return packet_finding(
                 "behind_nodes", Verdict.DROPPED, address=address, subnet=subnet.name, switch=source.switch
             )
@@ -258,7 +258,7 @@ def hidden_behind_nodes(trace: TracedPacket, model: Model) -> Finding | None:
 
 def _is_hidden(subnet: Subnet) -> bool:
     """Return whether routers outside have no route to a subnet: it is a masqueraded overlay without BGP."""
-    return subnet.nat_outgoing and not subnet.vlan and not subnet.ovn_annotation("bgp")
+    return subnet.spec.nat_outgoing and not subnet.spec.vlan and not subnet.ovn_annotation("bgp")
 
 
 def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
@@ -287,7 +287,7 @@ def _is_up_to_nat_outgoing(trace: TracedPacket, model: Model) -> bool:
         return False
     with suppress(UnreadError):  # this only decides the wording
         return not any(
-            in_networks(trace.packet.ip_dst, subnet.cidr_block) for subnet in model.objects(Subnet)
+            in_networks(trace.packet.ip_dst, subnet.spec.cidr_block) for subnet in model.objects(Subnet)
         )
     return False
 
@@ -296,7 +296,7 @@ def has_nat_outgoing(model: Model, name: str) -> bool | None:
     """Return whether nodes masquerade a subnet's traffic; None if unread, or if the subnet has exceptions."""
     with suppress(UnreadError):
         if (subnet := model.object(Subnet, name)) and not subnet.has_nat_exceptions:
-            return subnet.nat_outgoing
+            return subnet.spec.nat_outgoing
     return None
 
 
@@ -370,9 +370,9 @@ def _routes_by_ovn0(node: str, address: str, model: Model) -> bool | None:
     subnets = model.objects(Subnet)
     if not subnets:
         return None
-    routed = (subnet for subnet in subnets if not subnet.vlan or subnet.logical_gateway)
+    routed = (subnet for subnet in subnets if not subnet.spec.vlan or subnet.spec.logical_gateway)
     return any(
-        subnet.vpc == model.flags.cluster_router and in_networks(address, subnet.cidr_block)
+        subnet.vpc == model.flags.cluster_router and in_networks(address, subnet.spec.cidr_block)
         for subnet in routed
     )
 

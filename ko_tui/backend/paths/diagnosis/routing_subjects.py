@@ -54,7 +54,9 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
 def _are_peers(trace: TracedPacket, model: Model) -> bool:
     """Return whether the sender's Vpc has a peering with the receiver's."""
     vpcs = (vpc for vpc in read_or((), model.objects, Vpc) if vpc.name == trace.source.vpc)
-    return any(peering.remote_vpc == trace.destination.vpc for vpc in vpcs for peering in vpc.peerings)
+    return any(
+        peering.remote_vpc == trace.destination.vpc for vpc in vpcs for peering in vpc.spec.vpc_peerings
+    )
 
 
 def _routing(trace: TracedPacket, decision: Diagnosis) -> Routing:
@@ -105,7 +107,7 @@ def _ignored_vpcs(model: Model, routing: Routing) -> Iterator[ObjectRef]:
     from ko_tui.backend.network.writers.vpcs import own_routes  # loads most writers
 
     for vpc in (vpc for vpc in read_or((), model.objects, Vpc) if vpc.name in routing.routers):
-        rules = [(POLICY, policy.priority, policy.match) for policy in vpc.policy_routes]
+        rules = [(POLICY, policy.priority, policy.match) for policy in vpc.spec.policy_routes]
         rules += [(ROUTE, *route_match(route.prefix, route.policy)) for route in own_routes(vpc)]
         if any(
             rank > routing.rank(vpc.name, table) and routing.matches(model, match, {})

@@ -39,5 +39,5 @@ def separate_vpcs(cluster: Cluster, destination: Endpoint, endpoints: Mapping[st
     return {
         vpc.name
         for vpc in read_or((), current_model(cluster).objects, Vpc)
-        if homes.isdisjoint([vpc.name, *(peering.remote_vpc for peering in vpc.peerings)])
+        if homes.isdisjoint([vpc.name, *(peering.remote_vpc for peering in vpc.spec.vpc_peerings)])
     }

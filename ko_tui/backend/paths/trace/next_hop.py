@@ -295,7 +295,7 @@ def _has_router(cluster: Cluster, pod: Endpoint) -> bool:
 
 def _is_underlay(cluster: Cluster, pod: Endpoint) -> bool:
     subnet = read_or(None, current_model(cluster).object, Subnet, pod.switch)
-    return bool(subnet.vlan) if subnet is not None else _has_vlan_tag(pod)
+    return bool(subnet.spec.vlan) if subnet is not None else _has_vlan_tag(pod)
 
 
 def _has_vlan_tag(pod: Endpoint) -> bool:

@@ -326,4 +326,4 @@ def _is_free(model: Model, address: str) -> bool:
     """Return whether an address belongs to a Subnet, but to no running pod."""
     if not _is_address(address) or any(pod.is_running for pod in pods_with_address(model, address)):
         return False
-    return any(in_networks(address, item.cidr_block) for item in model.objects(Subnet))
+    return any(in_networks(address, item.spec.cidr_block) for item in model.objects(Subnet))

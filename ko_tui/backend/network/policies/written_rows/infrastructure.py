@@ -42,7 +42,11 @@ def check_subnet_acls(model: Model, _: Subject, subnet: Subnet) -> Iterator[Diff
     """Yield the differences in the ACLs for ``private``, ``allowSubnets`` and ``acls``."""
 
     switch = model.named(SWITCHES, subnet.name, ("acls",))
-    if switch is None or subnet.is_terminating or not (switch["acls"] or subnet.private or subnet.acls):
+    if (
+        switch is None
+        or subnet.is_terminating
+        or not (switch["acls"] or subnet.spec.private or subnet.spec.acls)
+    ):
         return
     join = model.object(Subnet, model.flags.node_switch)
     private = list(private_acls(subnet, join.cidrs if join else ()))
@@ -67,9 +71,7 @@ def _written_specs(model: Model, subnet: Subnet) -> Iterator[Subnet]:
     yield subnet
     if model.release < _FIRST_RELEASE_WATCHING_EAST_WEST and subnet.metadata.generation != 1:
         yield Subnet(
-            replace(
-                subnet.raw, spec=subnet.raw.spec | {"allowEWTraffic": not subnet.allows_east_west_traffic}
-            )
+            replace(subnet.raw, spec=subnet.raw.spec | {"allowEWTraffic": not subnet.spec.allow_ew_traffic})
         )
 
 

@@ -208,7 +208,7 @@ def _router_name(work: Expectation, item: TypedObject) -> str:
 
 def _is_accepted(work: Expectation, subnet: Subnet) -> bool:
     has_failed = any(condition.status == "False" for condition in subnet.conditions)
-    has_vlan = not subnet.vlan or work.object(Vlan, subnet.vlan) is not None
+    has_vlan = not subnet.spec.vlan or work.object(Vlan, subnet.vlan) is not None
     return is_ovn_subnet(subnet) and has_vlan and not has_failed
 
 
@@ -224,7 +224,7 @@ def _put_vpc(work: Expectation, vpc: Vpc, router: Row) -> None:
 
 def _put_subnet(work: Expectation, item: Subnet, router: Row) -> None:
     subnet = Subnet(msgspec.structs.replace(item.raw, spec={**item.raw.spec, "vpc": router["name"]}))
-    if not subnet.gateway:
+    if not subnet.spec.gateway:
         work.draft.ensure(SWITCH, subnet.name)
         raise InvalidFieldError("the controller has not completed the spec")
     put_switch(work, subnet)

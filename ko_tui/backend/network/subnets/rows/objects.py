@@ -100,7 +100,7 @@ def check_rows(model: Model, _: Subject, item: TypedObject) -> Iterator[Differen
     for key, rows in expected.rows.items():
         if _is_compared(model, expected, key) and key not in overridden:
             yield from owner.compare_row(key, rows)
-    if is_recorded(model.image_release) or not (isinstance(item, Subnet) and item.vlan):
+    if is_recorded(model.image_release) or not (isinstance(item, Subnet) and item.spec.vlan):
         yield from owner.compare_balancers()
 
 

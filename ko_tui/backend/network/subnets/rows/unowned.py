@@ -191,7 +191,9 @@ def check_route(model: Model, _: Subject, row: Row) -> Iterator[Difference]:
 
 def _gateways(model: Model, vpc: str) -> set[str]:
     subnets = stable_objects(model, Subnet)
-    return {address for subnet in subnets if subnet.vpc == vpc for address in split_addresses(subnet.gateway)}
+    return {
+        address for subnet in subnets if subnet.vpc == vpc for address in split_addresses(subnet.spec.gateway)
+    }
 
 
 @TableRow.check_table(NAT)
@@ -232,7 +234,7 @@ def check_router_port(model: Model, _: Subject, row: Row) -> Iterator[Difference
 def _as_former_router(model: Model, leftover: Difference, router: str, port: Row) -> Difference:
     """Return the leftover router port of a Subnet with a finding of its own, if the Subnet names another Vpc."""
     item = stable_object(model, Subnet, leftover.owner.name)
-    if item is None or item.vpc == router or item.vlan:  # many routers share an external subnet
+    if item is None or item.vpc == router or item.spec.vlan:  # many routers share an external subnet
         return leftover
     removal = ("--if-exists", "lsp-del", f"{item.name}-{router}", "--", "lrp-del", leftover.row)
     fields = asdict(leftover) | {"command": nbctl_command(*removal)}
