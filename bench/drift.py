@@ -100,7 +100,7 @@ class BigSource:
         distributed = [
             topology.Subnet(subnet.name, tuple(subnet.cidrs), ())
             for subnet in map(Subnet, self._saved.list(SUBNETS).items)
-            if (subnet.vpc, subnet.gateway_type, subnet.vlan) == ("ovn-cluster", "distributed", "")
+            if (subnet.vpc, subnet.spec.gateway_type, subnet.spec.vlan) == ("ovn-cluster", "distributed", "")
             and subnet.name != "join"
         ]
         rows = NorthboundRows(has_tiers="tier" in database.table("ACL").columns)

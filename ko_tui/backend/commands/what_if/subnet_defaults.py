@@ -146,8 +146,8 @@ def _checked_for_overlaps(context: ValidationContext, subnet: Subnet) -> ObjectM
         f"Subnet {other.name}"
         for other in objects_of(context.cluster, Subnet)
         if other.name != subnet.name
-        and (other.spec.vpc, other.spec.vlan) == (subnet.vpc, subnet.vlan)
-        and _overlap(other.spec.cidr_block, subnet.cidr_block)
+        and (other.spec.vpc, other.spec.vlan) == (subnet.vpc, subnet.spec.vlan)
+        and _overlap(other.spec.cidr_block, subnet.spec.cidr_block)
     ]
     if not subnet.spec.vlan and subnet.vpc == controller_flags(context.cluster).cluster_router:
         nodes = objects_of(context.cluster, Node)

@@ -44,7 +44,7 @@ def check_gateway_nodes(model: Model, subject: ObjectSubject, subnet: Subnet) ->
         return
     names = (
         [subnet.status.activate_gateway]
-        if subnet.active_gateway
+        if subnet.status.activate_gateway
         else list(filter(None, subnet.gateway_nodes))
     )
     if not names and subnet.spec.gateway_node_selectors:

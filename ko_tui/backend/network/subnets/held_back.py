@@ -48,7 +48,7 @@ class NodeInSubnet(ObjectProblem, frozen=True):
 _NODE_ADDRESSES = Index("Node", lambda node: [(None, (node.name, address)) for address in node.internal_ips])
 _OVERLAYS = Index(
     "Subnet",
-    lambda subnet: [(subnet.vpc, subnet.name)] if not subnet.vlan and has_port(subnet.provider) else (),
+    lambda subnet: [(subnet.vpc, subnet.name)] if not subnet.spec.vlan and has_port(subnet.provider) else (),
 )
 
 

@@ -208,7 +208,7 @@ def _router_name(work: Expectation, item: TypedObject) -> str:
 
 def _is_accepted(work: Expectation, subnet: Subnet) -> bool:
     has_failed = any(condition.status == "False" for condition in subnet.conditions)
-    has_vlan = not subnet.spec.vlan or work.object(Vlan, subnet.vlan) is not None
+    has_vlan = not subnet.spec.vlan or work.object(Vlan, subnet.spec.vlan) is not None
     return is_ovn_subnet(subnet) and has_vlan and not has_failed
 
 
