@@ -121,10 +121,10 @@ def run_pods(count: int) -> None:
     source = Pods(count)  # here, for signals are the main thread's
 
     def opened() -> Any:
+        from ko_tui.backend.access.cluster.connection import Cluster
         from ko_tui.backend.access.cluster.options import SessionOptions
-        from ko_tui.backend.access.session import Session
 
-        return Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
+        return Cluster(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
 
     KoTuiApp(opened).run()
 

@@ -12,10 +12,11 @@ from threading import Thread
 from typing import Any
 
 from bench._terminal import Pty
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.commands.drops.node_counters import read_node
@@ -39,7 +40,7 @@ def figure(name: str, value: float, unit: str, goal: float) -> None:
     print(f"drops.{name} {value:.2f}{unit} <={goal:g}{unit} {'ok' if value <= goal else 'short'}")
 
 
-def names(session: Session, lab: RunningLab) -> None:
+def names(session: Cluster, lab: RunningLab) -> None:
     """Send packets of each kind; how many are named correctly within SECONDS of the last one?"""
     count, slowest = 0, 0.0
     for kind in KINDS:
@@ -137,7 +138,7 @@ def keys(lab: RunningLab) -> None:
     figure("key_worst", max(took), "ms", KEY_MS)
 
 
-def large_node(session: Session, lab: RunningLab) -> None:
+def large_node(session: Cluster, lab: RunningLab) -> None:
     """One refresh against ``ovs-ofctl dump-flows`` of the same node, through the same exec."""
     flow = "cookie={},table={},priority={},tcp,metadata=0x1,nw_dst=10.0.0.1 actions=mod_nw_ttl:9,resubmit(,8)"
     drop = "cookie={},table={},priority={},ip,reg0=0x200/0x200,metadata=0x1 actions=drop"
@@ -187,7 +188,7 @@ def many_nodes(recorded: str) -> None:
         shell = lab.bin / "sh"
         shell.write_text(f"#!/bin/bash\nexec cat {lab.bin / 'recorded'}\n")
         shell.chmod(0o755)
-        session = Session(
+        session = Cluster(
             LiveSource(load_kubeconfig(str(lab.kubeconfig), {}).target("admin", None), environment={}),
             SessionOptions(),
         )

@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 
 from ko_tui.backend.access.cluster.all_nodes import SECONDS
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.commands.operations.env_check import env_check
 from ko_tui.backend.model.finding import Finding, Severity
 from tests.lab.scale import ScaleLab, node_name
@@ -27,7 +27,7 @@ def main() -> None:
             program.chmod(0o755)
         lab.faults.add("no_handshake", pod=f"-({'|'.join(f'{number:04d}' for number in SILENT)})$")
         target = load_kubeconfig(str(lab.kubeconfig), {}).target("admin", None)
-        session = Session(LiveSource(target, environment={}), SessionOptions())
+        session = Cluster(LiveSource(target, environment={}), SessionOptions())
         silent = {node_name(number) for number in SILENT}
         began = time.perf_counter()
         others = [0.0]

@@ -20,9 +20,10 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.replicas.leader import role_command
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -34,7 +35,7 @@ LINE = "default/client svc/kube-system/kube-dns udp 53"
 DESTINATIONS = {"pod": ("default/web-0", "10.16.0.12"), "service": ("svc/default/web", "10.96.0.100")}
 
 
-def ours(lab: RunningLab) -> tuple[float, Session]:
+def ours(lab: RunningLab) -> tuple[float, Cluster]:
     """Seconds for a session that knows nothing yet: everything is found anew."""
     session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
     began = time.perf_counter()

@@ -48,7 +48,7 @@ from ko_tui.widgets.scroll_bar import ThinBar
 from ko_tui.widgets.textual_compat import MISSING_WIDGET_ERRORS, CompatApp, Palette, ignore_missing_widgets
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
 
 # Animations cost frames, which are slow over SSH.
 os.environ.setdefault("TEXTUAL_ANIMATIONS", "none")
@@ -84,11 +84,11 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
 
     def __init__(
         self,
-        open_session: Callable[[], Session],
+        open_session: Callable[[], Cluster],
         *,
         settings: Settings | None = None,
         dashboard: bool = False,
-        reopen: Callable[[str], Callable[[], Session]] | None = None,
+        reopen: Callable[[str], Callable[[], Cluster]] | None = None,
         timing: Timing | None = None,
     ) -> None:
         self.settings = settings or Settings()
@@ -214,7 +214,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         self.session_holder = SessionHolder(self.reopen(name), self._confirm_large_log)
         self._reset()
 
-    def change_time(self, earlier: Session | None) -> None:
+    def change_time(self, earlier: Cluster | None) -> None:
         """Show a session on an earlier state of the cluster; with None, the present."""
         self.session_holder.switch_time(earlier)
         self._reset()
@@ -329,7 +329,7 @@ def _load_settings(options: argparse.Namespace) -> Settings:
     return settings
 
 
-def _open_session(options: argparse.Namespace, context: str = "") -> Session:
+def _open_session(options: argparse.Namespace, context: str = "") -> Cluster:
     # The first paint must not wait for the backend.
     from ko_tui.screens.session_opener import open_app_session
 

@@ -9,9 +9,10 @@ from typing import Any, Literal
 
 import msgspec
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.object_cache import ObjectCache
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import ExecResult, PodRef
 from tests.saved import MODEL_FILE
@@ -20,7 +21,7 @@ Change = tuple[Literal["nb", "sb"], str, str, dict[str, Any]]
 NO_NODE = {"chassis": ["set", []], "up": False}  # of a Port_Binding
 
 
-def changed_model(*rows: Change, options: SessionOptions | None = None) -> Session:
+def changed_model(*rows: Change, options: SessionOptions | None = None) -> Cluster:
     """Open it with ``(database, table, name or UUID, columns as a file spells them)`` changed.
 
     Its own port on no node gets a node and an interface first.
@@ -56,7 +57,7 @@ def _exec_with_interface(
     return ExecResult(f"{json.dumps(table)}\ntenant_h\n{names}".encode(), b"", 0, 0.0)
 
 
-def model_in_kernel(*rows: Change) -> Session:
+def model_in_kernel(*rows: Change) -> Cluster:
     """Open it with nodes whose kernels forward the packets; its own do so in userspace."""
     chassis = changed_model().rows("sb", "Chassis", ("_uuid",)).value
     settings = {"other_config": ["map", [["datapath-type", "system"]]]}

@@ -17,7 +17,7 @@ from ko_tui.backend.access.cluster.trends import Trends
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.copied_source import CopiedSource
 from ko_tui.backend.access.source import (
     EVENTS,
@@ -45,7 +45,7 @@ class ChangedCluster:
     """
 
     def __init__(self, path: str = REAL_FILE) -> None:
-        self.session: Session = open_session(SessionOptions(snapshot=path))
+        self.session: Cluster = open_session(SessionOptions(snapshot=path))
         self._source = uncached(self.session)
         self._objects: dict[tuple[Resource, str], KubeObject | None] = {}
         self._original = self.database

@@ -9,7 +9,7 @@ from typing import Any
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.object_cache import ObjectCache
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 
 MODEL_FILE = str(Path(__file__).parent / "fixtures" / "saved" / "model-1.12.kosnap")
 """The lab's own model of Kube-OVN 1.12 on OVN 23.03. No real controller wrote its rows."""
@@ -19,7 +19,7 @@ MODEL_COMMAND = shlex.join(("ko-tui", "--snapshot", MODEL_FILE))
 """How the commands start that ko-tui suggests for it."""
 
 
-def open_model() -> Session:
+def open_model() -> Cluster:
     """Open the saved model of Kube-OVN 1.12."""
     return open_session(SessionOptions(snapshot=MODEL_FILE))
 

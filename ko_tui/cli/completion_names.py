@@ -24,7 +24,7 @@ from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
 
 NameReader = Callable[[SessionOptions, str], Iterable[str]]
 
@@ -76,7 +76,7 @@ def endpoints(options: SessionOptions, prefix: str) -> Iterator[str]:
         yield from ("/".join([*path, name]) for name in _next_parts(cluster, path))
 
 
-def _next_parts(cluster: Session, path: list[str]) -> Iterator[str]:
+def _next_parts(cluster: Cluster, path: list[str]) -> Iterator[str]:
     kind = KINDS_BY_ALIAS.get(path[0], "") if path else ""
     if kind == "Node":
         yield from _names(cluster, NODES)
@@ -89,11 +89,11 @@ def _next_parts(cluster: Session, path: list[str]) -> Iterator[str]:
         yield from (f"{name}/" for name in _names(cluster, NAMESPACES))
 
 
-def _open(options: SessionOptions) -> closing[Session]:
+def _open(options: SessionOptions) -> closing[Cluster]:
     from ko_tui.backend.access.session import open_session  # commands and options are completed without it
 
     return closing(open_session(options))
 
 
-def _names(cluster: Session, resource: Resource, namespace: str | None = None) -> list[str]:
+def _names(cluster: Cluster, resource: Resource, namespace: str | None = None) -> list[str]:
     return [item.name for item in cluster.source.list(resource, namespace=namespace).items]

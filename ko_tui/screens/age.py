@@ -14,12 +14,12 @@ from ko_tui.util.clock import from_recorded, now
 if TYPE_CHECKING:
     from textual.screen import Screen
 
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
 
 OLD_SECONDS = 120.0  # twice the longest time for which a screen reuses a result
 
 
-def content_time(session: Session | None, taken_at: float) -> float:
+def content_time(session: Cluster | None, taken_at: float) -> float:
     """Return the time that content read at ``taken_at`` dates from. For a snapshot, that is when it was saved."""
     if not taken_at or session is None or session.live or not session.info.taken_at:
         return taken_at
@@ -29,7 +29,7 @@ def content_time(session: Session | None, taken_at: float) -> float:
         return taken_at
 
 
-def is_old(session: Session | None, taken_at: float) -> bool:
+def is_old(session: Cluster | None, taken_at: float) -> bool:
     """Return whether content read at ``taken_at`` may be stale. A snapshot never is."""
     return session is not None and session.live and 0 < taken_at < now() - OLD_SECONDS
 

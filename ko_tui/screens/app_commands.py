@@ -13,7 +13,7 @@ from ko_tui.screens.navigator import Navigator
 from ko_tui.screens.registry import make_screen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
 
 
@@ -76,7 +76,7 @@ class AppCommands:
         """Show the OVN databases of an earlier time on all screens."""
         ko = self._screen.ko
 
-        def open_earlier(session: Session, cancel: Cancel) -> Session:
+        def open_earlier(session: Cluster, cancel: Cancel) -> Cluster:
             # The first paint must not wait for the backend.
             from ko_tui.backend.commands.history.past_state import cluster_at
 

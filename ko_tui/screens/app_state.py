@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.config import Settings
     from ko_tui.screens.session_holder import SessionHolder
     from ko_tui.screens.timing import Timing
@@ -25,7 +25,7 @@ class AppState(Protocol):
     session_holder: SessionHolder
     key_order: KeyOrder
     last_key_at: float
-    reopen: Callable[[str], Callable[[], Session]] | None
+    reopen: Callable[[str], Callable[[], Cluster]] | None
     completion_names: dict[str, list[str]]
     requested_names: set[str]
     command_history: InputHistory
@@ -37,7 +37,7 @@ class AppState(Protocol):
 
     def change_context(self, name: str) -> None: ...
 
-    def change_time(self, earlier: Session | None) -> None: ...
+    def change_time(self, earlier: Cluster | None) -> None: ...
 
     def copy(self, text: str) -> str: ...
 

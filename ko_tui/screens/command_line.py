@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from textual.app import App
     from textual.dom import DOMNode
 
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.navigator import Navigator
 
@@ -83,7 +83,7 @@ def _show_inline(screen: CommandHost, name: str, text: str) -> None:
     holder = screen.ko.session_holder
     columns = screen.app.size.width - FRAME
 
-    def run(session: Session, cancel: Cancel) -> list[Line]:
+    def run(session: Cluster, cancel: Cancel) -> list[Line]:
         return run_inline(split_words(text), holder.present or session, columns, session, cancel)
 
     def show(lines: list[Line]) -> None:

@@ -9,14 +9,14 @@ from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.widgets.prompt import PromptLine
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.worker import WorkerScreen
 
 _KINDS = ("endpoint", "node", "datapath", "context", "namespace")
 
 
-def read_names(kind: str, session: Session, cancel: Cancel) -> list[str]:
+def read_names(kind: str, session: Cluster, cancel: Cancel) -> list[str]:
     """Return the names of a kind, as they are typed. Raises KoError."""
     if kind == "datapath":
         from ko_tui.backend.model.flows.logical import datapaths  # the : line opens without the backend

@@ -16,7 +16,7 @@ from ko_tui.widgets.text_view import TextView
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
@@ -48,7 +48,7 @@ class ContentScreen(WorkerScreen):
         """Start to load the content. ``fresh`` bypasses caches."""
         raise NotImplementedError
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Any:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Any:
         """Read the content and return it. Runs in a thread."""
 
     def show_result(self, result: Any) -> None:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 from ko_tui.i18n import N_
 
 if TYPE_CHECKING:  # the first paint does without the backend
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.paths.trace.model import TracePlan
     from ko_tui.screens.app_state import AppState
     from ko_tui.screens.notices import Notices
@@ -40,7 +40,7 @@ class GuidedScreen(Protocol):
     @property
     def ko(self) -> AppState: ...
     @property
-    def session(self) -> Session | None: ...
+    def session(self) -> Cluster | None: ...
     @property
     def notices(self) -> Notices: ...
 

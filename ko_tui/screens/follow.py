@@ -12,7 +12,7 @@ from ko_tui.render.lines import Line
 from ko_tui.screens.text import TextScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.follow.model import PathCapture
     from ko_tui.backend.paths.trace.model import TraceResult
@@ -50,7 +50,7 @@ class FollowScreen(TextScreen):
             cleans_up=True,
         )
 
-    def _follow(self, session: Session, cancel: Cancel) -> Sequence[PathCapture]:
+    def _follow(self, session: Cluster, cancel: Cancel) -> Sequence[PathCapture]:
         return follow(
             session,
             self._result,

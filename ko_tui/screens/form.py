@@ -13,8 +13,8 @@ from ko_tui.widgets.choice_list import ChoiceList
 from ko_tui.widgets.form import Field, FieldInput
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
 
 
@@ -42,7 +42,7 @@ class FormScreen(BaseScreen):
     def choices(self) -> ChoiceList:
         return self.query_one(ChoiceList)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Inventory, EndpointMatcher]:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> tuple[Inventory, EndpointMatcher]:
         inventory = session.inventory(refresh=fresh, cancel=cancel)
         return inventory, EndpointMatcher(inventory.endpoints)
 

@@ -16,7 +16,7 @@ from ko_tui.screens.file_names import expand_home
 from ko_tui.screens.registry import make_screen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.links import ObjectLookup
@@ -100,7 +100,7 @@ class Inspector:
             screen.notices.warn(tr("This text cannot be explained."))
 
 
-def _find_manifest(lookup: ObjectLookup, session: Session, _cancel: Cancel) -> tuple[str, str] | None:
+def _find_manifest(lookup: ObjectLookup, session: Cluster, _cancel: Cancel) -> tuple[str, str] | None:
     from ko_tui.backend.model.state.manifests import (
         read_manifest,  # the first paint must not wait for the backend
     )
@@ -110,14 +110,14 @@ def _find_manifest(lookup: ObjectLookup, session: Session, _cancel: Cancel) -> t
 
 
 def _explain(
-    text: str, width: int, session: Session, _cancel: Cancel
+    text: str, width: int, session: Cluster, _cancel: Cancel
 ) -> tuple[list[Line], Mapping[str, ObjectRef]]:
     from ko_tui.screens.flows.output_explainer import explain_output  # as above
 
     return explain_output(session, text, width)
 
 
-def _term_lines(term: str, session: Session | None, _cancel: Cancel | None) -> list[Line]:
+def _term_lines(term: str, session: Cluster | None, _cancel: Cancel | None) -> list[Line]:
     from ko_tui.screens.flows.output_explainer import explain_term_in  # as above
 
     return explain_term_in(session, term)

@@ -15,7 +15,7 @@ from ko_tui.screens.registry import make_screen
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.flows.logical import DatapathInfo
     from ko_tui.backend.paths.trace.model import TraceResult
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
     """Trace a packet, and open the result."""
 
-    def trace(session: Session, cancel: Cancel) -> TraceResult:
+    def trace(session: Cluster, cancel: Cancel) -> TraceResult:
         from ko_tui.backend.paths.trace.whole import trace_request  # loads the simulator
 
         return trace_request(session, request, cancel=cancel)
@@ -85,7 +85,7 @@ def open_logical_flow(screen: BaseScreen, match: str, stage: str, uuid: str) -> 
     )
 
 
-def _find_datapath(session: Session, match: str, stage: str) -> str:
+def _find_datapath(session: Cluster, match: str, stage: str) -> str:
     """Return the datapath that an OpenFlow match selects, else the first one that has the stage, else ""."""
     tunnel_key = logical_keys(match).get("metadata")
     kind = "router" if stage.startswith("lr_") else "switch"

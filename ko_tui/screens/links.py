@@ -7,17 +7,17 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.session import Session
     from ko_tui.ovn.object_ref import ObjectRef
 
     # An object, or a function that finds it. The function runs in a thread.
-    ObjectLookup = ObjectRef | Callable[[Session], ObjectRef | None] | None
+    ObjectLookup = ObjectRef | Callable[[Cluster], ObjectRef | None] | None
 
 _OBJECT_KINDS = {"node": "Node", "service": "Service"}  # every other endpoint is a pod, or a NIC of one
 
 
-def flow_object(session: Session, uuid: str) -> ObjectRef | None:
+def flow_object(session: Cluster, uuid: str) -> ObjectRef | None:
     """Return the northbound row behind a logical flow, with its owners; None if the flow has none."""
     from ko_tui.backend.model.flows.owners import flow_objects  # the first paint must not wait for it
 
@@ -31,7 +31,7 @@ def object_of_endpoint(endpoint: Endpoint) -> ObjectRef:
     return ObjectRef(_OBJECT_KINDS.get(endpoint.kind, "Pod"), endpoint.name, namespace=endpoint.namespace)
 
 
-def object_named_in(session: Session, text: str) -> ObjectRef | None:
+def object_named_in(session: Cluster, text: str) -> ObjectRef | None:
     """Return the first pod, node or Service in a text. A name with a dash also counts without its namespace."""
     endpoints = session.inventory().endpoints
     by_name = {

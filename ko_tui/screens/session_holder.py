@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from ko_tui.screens.tasks import BackgroundTask, cancel_in_background
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
 
 STOP_SECONDS = 4.0  # for running tasks to clean up in the cluster
 
@@ -22,18 +22,18 @@ class SessionHolder:
     """
 
     def __init__(
-        self, open_session: Callable[[], Session], confirm_large_log: Callable[[int, str], bool]
+        self, open_session: Callable[[], Cluster], confirm_large_log: Callable[[int, str], bool]
     ) -> None:
         self._open_session = open_session
         self._confirm_large_log = confirm_large_log
         self._lock = threading.Lock()
-        self.present: Session | None = None  # the cluster as it is now
-        self.earlier: Session | None = None  # set while an earlier time is shown
-        self.opened: Session | None = None  # the one of the two that the screens use
+        self.present: Cluster | None = None  # the cluster as it is now
+        self.earlier: Cluster | None = None  # set while an earlier time is shown
+        self.opened: Cluster | None = None  # the one of the two that the screens use
         self.open_failed = False
         self.running: set[BackgroundTask] = set()
 
-    def session(self) -> Session:
+    def session(self) -> Cluster:
         """Return the session. Raises KoError if it cannot be opened; the next call retries."""
         with self._lock:
             if self.opened is None:
@@ -46,7 +46,7 @@ class SessionHolder:
                 self.open_failed = False
             return self.opened
 
-    def switch_time(self, earlier: Session | None) -> None:
+    def switch_time(self, earlier: Cluster | None) -> None:
         """Use a session on an earlier state of the cluster; with None, the present one again."""
         if self.earlier is not None:
             self.earlier.close()

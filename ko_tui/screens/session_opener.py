@@ -6,12 +6,13 @@ import argparse
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import session_options
-from ko_tui.backend.access.session import Session, in_context, open_session
+from ko_tui.backend.access.session import in_context, open_session
 from ko_tui.util.memory import limit_heap
 
 
-def open_app_session(args: argparse.Namespace, context: str = "") -> Session:
+def open_app_session(args: argparse.Namespace, context: str = "") -> Cluster:
     """Open a long-lived session for the options of the command line, or for another kubeconfig ``context``."""
     limit_heap()
     options = replace(session_options(args), is_long_lived=True)

@@ -13,7 +13,7 @@ from ko_tui.widgets.bars import CrumbBar, age_text
 from ko_tui.widgets.commands import BY_MODE
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
 
 TICK_SECONDS = 5.0  # between updates of the age
 MAX_FILTER_CELLS = 24
@@ -90,7 +90,7 @@ class TitleLine:
         hint = "" if all(task.stopping for task in tasks) else tr(" (ctrl+c stops)")
         return f"{label}{glyphs().ellipsis}{hint}"
 
-    def _problem_facts(self, session: Session) -> list[Piece]:
+    def _problem_facts(self, session: Cluster) -> list[Piece]:
         """Return a fact for each problem of the session, and show its full text once."""
         problems = (
             (session.runner.audit_problem, tr("not logged")),

@@ -22,7 +22,7 @@ from ko_tui.screens.file_names import expand_home
 from ko_tui.screens.text import TextScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.paths.trace.request import TraceRequest
 
 EXAMPLES = {
@@ -59,7 +59,7 @@ class WhatIfScreen(TextScreen):
         self.view.show_lines([])
         self.load(fresh=True)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Line]:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Line]:
         """Try a file of manifests, or ``nbctl COMMAND``, on a copy of the databases."""
         given = read_words("what-if", self.crumb)
         first, *rest = _split_change(given.rest)
@@ -80,7 +80,7 @@ class WhatIfScreen(TextScreen):
         self.mark_loaded("")
 
 
-def load_repairs(request: TraceRequest, session: Session, cancel: Cancel) -> FixResult:
+def load_repairs(request: TraceRequest, session: Cluster, cancel: Cancel) -> FixResult:
     """Return the repairs for a connection. Raises what ``find_repairs`` raises."""
     return find_repairs(session, OvnCopy(session, cancel=cancel), request)
 

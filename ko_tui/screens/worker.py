@@ -25,7 +25,7 @@ from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.textual_compat import CompatScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.errors import KoError
     from ko_tui.render.lines import Line
@@ -37,7 +37,7 @@ _task_ids = itertools.count(1)
 
 
 def _ask(
-    session: Session, task: BackgroundTask, function: Callable[[Session, Cancel], T], cancel: Cancel
+    session: Cluster, task: BackgroundTask, function: Callable[[Cluster, Cancel], T], cancel: Cancel
 ) -> T:
     with nullcontext() if task.cleans_up else session.question():
         return function(session, cancel)
@@ -60,7 +60,7 @@ class WorkerScreen(CompatScreen):
         return cast("AppState", self.app)
 
     @property
-    def session(self) -> Session | None:
+    def session(self) -> Cluster | None:
         """The session with the cluster; None until it is open."""
         return self.ko.session_holder.opened
 
@@ -83,7 +83,7 @@ class WorkerScreen(CompatScreen):
     def run_task(
         self,
         topic: str,
-        function: Callable[[Session, Cancel], T],
+        function: Callable[[Cluster, Cancel], T],
         on_result: Callable[[T], object],
         *,
         label: str = "",
@@ -120,7 +120,7 @@ class WorkerScreen(CompatScreen):
     def _run_in_thread(
         self,
         task: BackgroundTask,
-        function: Callable[[Session, Cancel], object],
+        function: Callable[[Cluster, Cancel], object],
         holder: SessionHolder,
         progress_delay: float,
     ) -> None:

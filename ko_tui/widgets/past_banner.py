@@ -14,7 +14,7 @@ from textual.widget import Widget
 from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
 
 
 def past_text(time: datetime, width: int, *, can_return: bool) -> str:
@@ -43,7 +43,7 @@ class PastBanner(Widget):
         return Strip([Segment(text, self.rich_style)]).adjust_cell_length(self.size.width)
 
 
-def past_banners(earlier: Session | None, *, can_return: bool) -> Iterator[PastBanner]:
+def past_banners(earlier: Cluster | None, *, can_return: bool) -> Iterator[PastBanner]:
     """Yield the banner for a session on an earlier time; none for the present."""
     if earlier is not None:
         yield PastBanner(datetime.fromisoformat(earlier.info.taken_at).astimezone(), can_return=can_return)

@@ -14,7 +14,7 @@ from itertools import cycle
 from random import Random
 from typing import NamedTuple
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.history.connection_history import connection_history
 from ko_tui.backend.commands.history.past_state import cluster_with_databases
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
@@ -44,7 +44,7 @@ class Known(NamedTuple):
     text: str
 
 
-def works(session: Session, copy: OvnCopy, request: TraceRequest) -> bool:
+def works(session: Cluster, copy: OvnCopy, request: TraceRequest) -> bool:
     """Whether a connection works now, with its reply."""
     now = cluster_with_databases(session, copy.databases())
     try:

@@ -24,9 +24,10 @@ from typing import Any
 
 import yaml
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.what_if.database_copy import copy_database
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.repairs import Repair, find_repairs
@@ -70,7 +71,7 @@ KINDS = ("NetworkPolicy", "Subnet", "SecurityGroup", "Vpc", "Service", "Pod", "O
 class LabDatabase(OvnCopy):
     """The lab's own northbound database, changed as a copy would be: the lab has no kube-ovn-controller."""
 
-    def __init__(self, lab: RunningLab, session: Session) -> None:
+    def __init__(self, lab: RunningLab, session: Cluster) -> None:
         super().__init__(session)
         self.lab = lab
 
@@ -136,7 +137,7 @@ def _put_back(old: dict[str, Any], item: dict[str, Any]) -> None:
 class Trial:
     """One lab, and the faults that were made in it."""
 
-    def __init__(self, lab: RunningLab, session: Session) -> None:
+    def __init__(self, lab: RunningLab, session: Cluster) -> None:
         self.lab, self.session = lab, session
         self.database = LabDatabase(lab, session)
         lab.cluster.run_outside("ip", "address", "replace", f"{FAR}/32", "dev", "lo")

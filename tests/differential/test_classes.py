@@ -11,9 +11,10 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.reach.blockers import blocker_name
 from ko_tui.backend.paths.reach.classes import EndpointClasses, has_own_port
@@ -55,10 +56,10 @@ class Case:
                 blocker_name(result.cause) for result in blocked if result.cause
             )
 
-    def _open(self) -> Session:
+    def _open(self) -> Cluster:
         return open_session(SessionOptions(snapshot=str(self._path)))
 
-    def _reach(self, session: Session, *, grouped: bool) -> dict[str, list[Reach]]:
+    def _reach(self, session: Cluster, *, grouped: bool) -> dict[str, list[Reach]]:
         tracer = Reachability(session, services=_services(session))
         self.packets[grouped] = 0
         with self._counting(grouped=grouped):
@@ -98,7 +99,7 @@ class Case:
         }
 
 
-def _services(session: Session) -> list[Endpoint]:
+def _services(session: Cluster) -> list[Endpoint]:
     return [end for end in session.inventory().endpoints if end.kind == "service"]
 
 

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.copied_source import CopiedSource
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.commands.history.connection_history import connection_history
@@ -47,7 +47,7 @@ def test_when_names_each_change_of_a_connection(seed: int) -> None:
 
 
 @contextmanager
-def lived(*steps: str, apart: float = 60.0, ahead: float = 0.0) -> Iterator[Session]:
+def lived(*steps: str, apart: float = 60.0, ahead: float = 0.0) -> Iterator[Cluster]:
     """The saved model after commands of ovn-nbctl, ``apart`` seconds each; the northbound clock is ``ahead``.
 
     A step that begins with ``sb`` is a command of ovn-sbctl.
@@ -76,13 +76,13 @@ def lived(*steps: str, apart: float = 60.0, ahead: float = 0.0) -> Iterator[Sess
         yield session
 
 
-def when(session: Session, words: str) -> str:
+def when(session: Cluster, words: str) -> str:
     return "\n".join(
         map(plain, connection_history_lines(connection_history(session, parse_words(words.split())), START))
     )
 
 
-def begin_later(session: Session, seconds: float) -> None:
+def begin_later(session: Cluster, seconds: float) -> None:
     short = read_database_log(session, "sb").history.after(START + seconds)
     session.cache.forget(("history", "sb"))
     session.cache.get(("history", "sb"), partial(DatabaseLog, short))
@@ -168,13 +168,13 @@ def test_the_history_of_a_new_pod_begins_with_its_port() -> None:
     assert "Pod default/server was created" in text and "until" not in text and "before" not in text
 
 
-def with_pod_created_at(session: Session, name: str, created: float) -> Session:
+def with_pod_created_at(session: Cluster, name: str, created: float) -> Cluster:
     """Return the session with another creation time for one of its pods."""
     pod = session.source.get(PODS, "default", name)
     metadata = replace(pod.metadata, creation_timestamp=utc_time(created) or "")
     changed = {(PODS, pod.key): replace(pod, metadata=metadata)}
     databases = {name: session.database(name) for name in ("nb", "sb")}
-    copy = Session(CopiedSource(session.source, databases, changed), session.options)
+    copy = Cluster(CopiedSource(session.source, databases, changed), session.options)
     for database in ("nb", "sb"):
         copy.cache.get(("history", database), partial(read_database_log, session, database))
     return copy

@@ -16,9 +16,10 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any, NamedTuple
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.replicas.replicator import backup_argv
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import NETWORK_POLICIES, SECURITY_GROUPS, VPCS
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.plan import as_applied
@@ -114,7 +115,7 @@ def settled(lab: Lab, probes: Sequence[Probe], expected: dict[Probe, bool]) -> d
 class Changes:
     """Random changes, each followed by the one that takes it back."""
 
-    def __init__(self, session: Session, random: Random) -> None:
+    def __init__(self, session: Cluster, random: Random) -> None:
         self.session = session
         self.random = random
         self.back: Change | None = None
@@ -292,7 +293,7 @@ class Changes:
 class Judge:
     """Predicts changes of a lab, makes them, and compares."""
 
-    def __init__(self, lab: RunningLab, session: Session, random: Random) -> None:
+    def __init__(self, lab: RunningLab, session: Cluster, random: Random) -> None:
         self.lab, self.cluster, self.session, self.random = lab, lab.cluster, session, random
         self.tally = Tally()
         self.state: NetworkState | None = None

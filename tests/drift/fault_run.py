@@ -10,7 +10,7 @@ from typing import TypeVar
 
 import msgspec
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.history.connection_history import StateChange
 from ko_tui.backend.commands.history.queries import Changes, When
 from ko_tui.backend.commands.inventory.pods import Pods
@@ -51,7 +51,7 @@ class Record(msgspec.Struct, frozen=True):
     answers: Answers | None = None
 
 
-def ask(cluster: Session, fault: Fault, start: float) -> Answers:
+def ask(cluster: Cluster, fault: Fault, start: float) -> Answers:
     """Run the six commands. ``start`` is the time just before the fault."""
     words = tuple(fault.connection.split())
     status = problems(Status().run(cluster).findings)
@@ -78,7 +78,7 @@ def ask(cluster: Session, fault: Fault, start: float) -> Answers:
     )
 
 
-def _unless_refused(query: Query[R], cluster: Session) -> R | None:
+def _unless_refused(query: Query[R], cluster: Cluster) -> R | None:
     """Return the result, or None if the command ends with an error. That is no verdict."""
     try:
         return query.run(cluster)

@@ -19,9 +19,10 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.what_if.database_copy import DATABASES
 from ko_tui.backend.model.finding import Finding, Severity
@@ -60,7 +61,7 @@ class Judged(msgspec.Struct, frozen=True):
     rows: dict[DatabaseName, list[RowChange]] = {}
 
 
-def open_saved(snapshot: Path) -> Session:
+def open_saved(snapshot: Path) -> Cluster:
     return open_session(SessionOptions(snapshot=str(snapshot)))
 
 
@@ -92,7 +93,7 @@ def _describe(mutation: Mutation) -> str:
 class _Connections:
     """The probes of a healthy cluster, indexed by what they use in the southbound database."""
 
-    def __init__(self, cluster: Session, southbound: Database) -> None:
+    def __init__(self, cluster: Cluster, southbound: Database) -> None:
         self._southbound = southbound
         self._hosts = read_hosts(cluster)
         network = Network(southbound, self._hosts)
@@ -203,7 +204,7 @@ def _keep_listings(source: Any) -> None:
     source.list = list_once
 
 
-def read_later(cluster: Session) -> None:
+def read_later(cluster: Cluster) -> None:
     """Let a snapshot appear to be saved 90 seconds later, when no change is in progress any more."""
     source = uncached(cluster)
     later = datetime.fromisoformat(source.info.taken_at) + timedelta(seconds=90)

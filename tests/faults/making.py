@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow.model import Gap, PathCapture
 from ko_tui.backend.commands.follow.packets import follow
@@ -173,7 +173,7 @@ def sending(lab: FaultLab, fault: Fault) -> Iterator[None]:
         lab.shell(place, f"kill -KILL -{client}")
 
 
-def found(session: Session, fault: Fault) -> tuple[tuple[PathCapture, ...], str]:
+def found(session: Cluster, fault: Fault) -> tuple[tuple[PathCapture, ...], str]:
     """Follow the packets of a fault; return what was counted, and what a person reads."""
     ways = follow(session, trace_to_follow(session, parse_line(fault.packet), Cancel()))
     return ways, "\n".join(map(plain, follow_lines(ways)))

@@ -16,10 +16,10 @@ from unittest import mock
 import msgspec
 from msgspec import Struct, field
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import (
     ExecOptions,
     ExecResult,
@@ -150,7 +150,7 @@ def _recording_output(response: Response, on_stdout: Callable[[bytes], None]) ->
 
 
 @contextmanager
-def recorded_session(kubeconfig: Path) -> Iterator[tuple[Session, Recording]]:
+def recorded_session(kubeconfig: Path) -> Iterator[tuple[Cluster, Recording]]:
     """Open a lab as its administrator. Yields the session, and the recording that its requests fill."""
     recording = Recording(time.time())
 
@@ -163,7 +163,7 @@ def recorded_session(kubeconfig: Path) -> Iterator[tuple[Session, Recording]]:
             recording.windows.append(window)
 
     source = RecordingSource(open_live(str(kubeconfig), "admin", None), recording)
-    session = Session(cast("Source", source), SessionOptions(no_cache=True))
+    session = Cluster(cast("Source", source), SessionOptions(no_cache=True))
     try:
         with mock.patch.object(packets, "CaptureRound", RecordedRound):
             yield session, recording

@@ -12,9 +12,9 @@ from typing import Unpack, cast
 from unittest import mock
 
 from ko_tui.backend.access import source as errors
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import (
     NODES,
     ExecOptions,
@@ -103,7 +103,7 @@ def _checked(response: Response) -> Response:
 
 
 @contextmanager
-def replayed_session(source: ReplayedSource, recording: Recording) -> Iterator[Session]:
+def replayed_session(source: ReplayedSource, recording: Recording) -> Iterator[Cluster]:
     """Yield a session in which ``follow`` counts the same packets as in the recording, without waiting for them."""
     windows = iter(recording.windows)
 
@@ -120,7 +120,7 @@ def replayed_session(source: ReplayedSource, recording: Recording) -> Iterator[S
             self._overflowed = window.overflowed
             clock.monotonic.return_value = self._end
 
-    session = Session(cast("Source", source), SessionOptions(no_cache=True))
+    session = Cluster(cast("Source", source), SessionOptions(no_cache=True))
     try:
         with (
             mock.patch.object(capture_round, "time") as clock,

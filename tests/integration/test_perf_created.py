@@ -15,9 +15,10 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, SERVICES, ApiUnavailableError, Cancel
 from ko_tui.backend.commands.operations.perf.model import PerfResult
 from ko_tui.backend.commands.operations.perf.plan import plan_perf
@@ -48,7 +49,7 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.fixture
-def session(own_api: ApiOnlyLab) -> Iterator[Session]:
+def session(own_api: ApiOnlyLab) -> Iterator[Cluster]:
     opened = open_session(SessionOptions(str(own_api.kubeconfig), "admin", mode="allow-write"))
     yield opened
     opened.close()
@@ -66,13 +67,13 @@ def ours(lab: ApiOnlyLab) -> list[str]:
     return sorted(found)
 
 
-def make_two(session: Session, made: TemporaryObjects) -> None:
+def make_two(session: Cluster, made: TemporaryObjects) -> None:
     made.create(PODS, perf_pod(made, "client", node=WORKER, image="image"))
     made.create(SERVICES, perf_service(made))
 
 
 def test_it_is_noted_before_it_is_made_and_gone_at_the_end(
-    own_api: ApiOnlyLab, session: Session, state: Path
+    own_api: ApiOnlyLab, session: Cluster, state: Path
 ) -> None:
     seen: list[tuple[str, list[str], set[str]]] = []
 
@@ -95,14 +96,14 @@ def test_it_is_noted_before_it_is_made_and_gone_at_the_end(
     assert made.left == [] and ours(own_api) == [] and list(state.iterdir()) == []
 
 
-def test_it_is_removed_when_the_work_fails(own_api: ApiOnlyLab, session: Session, state: Path) -> None:
+def test_it_is_removed_when_the_work_fails(own_api: ApiOnlyLab, session: Cluster, state: Path) -> None:
     with pytest.raises(ZeroDivisionError), TemporaryObjects(session, "perf") as made:
         make_two(session, made)
         _ = 1 // 0
     assert ours(own_api) == [] and list(state.iterdir()) == []
 
 
-def test_an_api_server_that_is_away_for_a_while(own_api: ApiOnlyLab, session: Session) -> None:
+def test_an_api_server_that_is_away_for_a_while(own_api: ApiOnlyLab, session: Cluster) -> None:
     heard: list[str] = []
     with TemporaryObjects(session, "perf", on_text=heard.append) as made:
         make_two(session, made)
@@ -112,7 +113,7 @@ def test_an_api_server_that_is_away_for_a_while(own_api: ApiOnlyLab, session: Se
 
 
 def test_what_was_made_though_its_answer_was_lost(
-    own_api: ApiOnlyLab, session: Session, monkeypatch: pytest.MonkeyPatch
+    own_api: ApiOnlyLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     create = session.source.create
 
@@ -127,7 +128,7 @@ def test_what_was_made_though_its_answer_was_lost(
 
 
 def test_what_may_not_be_deleted_is_told_and_remembered(
-    own_api: ApiOnlyLab, session: Session, state: Path
+    own_api: ApiOnlyLab, session: Cluster, state: Path
 ) -> None:
     with (
         own_api.faults.active("http_status", code=403, verb="delete", path="/pods/"),
@@ -145,7 +146,7 @@ def test_what_may_not_be_deleted_is_told_and_remembered(
     )
 
 
-def test_only_what_carries_the_label_is_touched(own_api: ApiOnlyLab, session: Session) -> None:
+def test_only_what_carries_the_label_is_touched(own_api: ApiOnlyLab, session: Cluster) -> None:
     with TemporaryObjects(session, "perf") as made:
         pod = made.create(PODS, perf_pod(made, "client", node=WORKER, image="image"))
         session.source.patch(PODS, NAMESPACE, pod.name, {"metadata": {"labels": {RUN_LABEL: "another"}}})
@@ -235,7 +236,7 @@ def test_another_machine_finds_it_by_its_label(
 
 
 def test_a_journal_of_what_somebody_else_has_removed_is_forgotten(
-    own_api: ApiOnlyLab, session: Session, killed: list[str], state: Path
+    own_api: ApiOnlyLab, session: Cluster, killed: list[str], state: Path
 ) -> None:
     for name in killed:
         session.source.delete(PODS if "client" in name else SERVICES, NAMESPACE, name)
@@ -287,13 +288,13 @@ def test_a_broken_journal_stops_nothing(state: Path, capsys: pytest.CaptureFixtu
 # -- perf where the pods can be started, but nothing measured ---------------------------------------------------
 
 
-def perf(session: Session, **more: Any) -> PerfResult:
+def perf(session: Cluster, **more: Any) -> PerfResult:
     plan = plan_perf(session, image="image", parts=("host",), sizes=(64,), seconds=1)
     return run_perf(session, plan, **{"on_text": str, "on_row": print, "cancel": Cancel(), **more})
 
 
 def test_pods_that_do_not_start(
-    own_api: ApiOnlyLab, session: Session, monkeypatch: pytest.MonkeyPatch
+    own_api: ApiOnlyLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     from tests.lab.api import controllers
 
@@ -303,7 +304,7 @@ def test_pods_that_do_not_start(
     assert not result.complete and result.left == [] and ours(own_api) == []
 
 
-def test_a_tool_that_is_not_in_the_image(own_api: ApiOnlyLab, session: Session) -> None:
+def test_a_tool_that_is_not_in_the_image(own_api: ApiOnlyLab, session: Cluster) -> None:
     for tool in ("qperf", "iperf3"):
         (own_api.bin / tool).write_text("#!/bin/sh\necho no such thing >&2\nexit 1\n")
         (own_api.bin / tool).chmod(0o755)
@@ -313,7 +314,7 @@ def test_a_tool_that_is_not_in_the_image(own_api: ApiOnlyLab, session: Session) 
     assert not result.complete and result.problem == "" and ours(own_api) == []
 
 
-def test_a_cancel_ends_the_measuring_and_removes(own_api: ApiOnlyLab, session: Session) -> None:
+def test_a_cancel_ends_the_measuring_and_removes(own_api: ApiOnlyLab, session: Cluster) -> None:
     began = own_api.directory / "began"
     (own_api.bin / "qperf").write_text(f"#!/bin/sh\ntouch {began}\nexec sleep 600\n")
     (own_api.bin / "qperf").chmod(0o755)

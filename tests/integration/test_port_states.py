@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.replica import Replica
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.commands.inventory import port_states
 from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
 from ko_tui.backend.commands.inventory.port_states import read_connections, read_findings, read_ports
@@ -22,7 +22,7 @@ from tests.support.model_session import model
 __all__ = ["model"]
 
 
-def look(session: Session) -> list[dict[str, Finding]]:
+def look(session: Cluster) -> list[dict[str, Finding]]:
     """Return the states after each part of what decides them."""
     known = NetworkFacts()
     return [
@@ -30,7 +30,7 @@ def look(session: Session) -> list[dict[str, Finding]]:
     ]
 
 
-def test_the_states_of_the_model(model: Session) -> None:
+def test_the_states_of_the_model(model: Cluster) -> None:
     first, *_, last = look(model)
     assert "default/client" not in first, "it is not well before the findings of Status are known"
     assert first["vpc2/tenant-b"].title == "no node has this port"

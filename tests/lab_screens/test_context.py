@@ -7,8 +7,9 @@ from collections.abc import Callable
 import pytest
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from tests.lab.running import RunningLab
 from tests.screens.conftest import TIMING, Driven
 from tests.screens.driving import drives
@@ -18,7 +19,7 @@ from tests.screens.driving import drives
 @pytest.mark.lab
 @drives("app.context")
 async def test_another_context_is_completed_checked_and_opened(running_lab: RunningLab) -> None:
-    def opener(context: str) -> Callable[[], Session]:
+    def opener(context: str) -> Callable[[], Cluster]:
         options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context=context)
         return lambda: open_session(options)
 

@@ -7,8 +7,9 @@ import re
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.render.flows.pipeline import flows_of
 from ko_tui.render.trace.export import FORMATS, export
@@ -34,7 +35,7 @@ ACROSS = "default/client default/web-0 tcp 8080"
 def opening(running_lab: RunningLab):  # type: ignore[no-untyped-def]
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
 
-    def opened() -> Session:
+    def opened() -> Cluster:
         return open_session(options)
 
     return opened

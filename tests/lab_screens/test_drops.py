@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.operations.temporary.collectors import COLLECTOR_SET
 from ko_tui.config import Settings
 from ko_tui.screens.confirmation import TypedConfirmation
@@ -39,7 +40,7 @@ async def test_packets_one_by_one(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
-    def opened() -> Session:
+    def opened() -> Cluster:
         kubeconfig = str(running_lab.kubeconfig)
         return open_session(SessionOptions(kubeconfig=kubeconfig, context="admin", mode="allow-write"))
 

@@ -9,8 +9,9 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.screens.confirmation import TypedConfirmation
 from ko_tui.screens.tasks import Progress, TaskResult
 from tests.lab.running import RunningLab
@@ -19,7 +20,7 @@ from tests.screens.driving import drives
 from tests.support.operations_screen import STARTS, begin
 
 
-def on(lab: RunningLab, mode: Any = "read-only") -> Callable[[], Session]:
+def on(lab: RunningLab, mode: Any = "read-only") -> Callable[[], Cluster]:
     return lambda: open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin", mode=mode))
 
 

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.state.restore_journal import journal_path, load
 from ko_tui.config import Settings
 from ko_tui.screens.confirmation import TypedConfirmation
@@ -23,7 +24,7 @@ async def test_a_restore_is_explained_and_given_up(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
-    def opened() -> Session:
+    def opened() -> Cluster:
         kubeconfig = str(running_lab.kubeconfig)
         return open_session(SessionOptions(kubeconfig=kubeconfig, context="admin", mode="allow-write"))
 

@@ -8,8 +8,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from tests.lab.cluster import Lab
@@ -31,7 +32,7 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.fixture(scope="module")
-def session(running_lab: RunningLab) -> Iterator[Session]:
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
     opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     yield opened
     opened.close()
@@ -45,7 +46,7 @@ def more_rules(lab_cluster: Lab) -> Iterator[None]:
 
 @pytest.mark.sample(every=5)
 @pytest.mark.parametrize("kind", KINDS + REPLACED, ids=lambda kind: kind.name)
-def test_the_rule_and_the_object_are_named(session: Session, lab_cluster: Lab, kind: Kind) -> None:
+def test_the_rule_and_the_object_are_named(session: Cluster, lab_cluster: Lab, kind: Kind) -> None:
     before = read_drop_counters(session)
     send(lab_cluster, kind)
     found: list[DropReport] = []
@@ -60,7 +61,7 @@ def test_the_rule_and_the_object_are_named(session: Session, lab_cluster: Lab, k
     assert counted(), [(d.new, d.reason, d.owner_label, d.node, d.where) for d in found[0].rows if d.new]
 
 
-def test_packets_that_no_acl_allows(session: Session, lab_cluster: Lab) -> None:
+def test_packets_that_no_acl_allows(session: Cluster, lab_cluster: Lab) -> None:
     lab_cluster.nbctl("set", "NB_Global", ".", "options:default_acl_drop=true")
     lab_cluster.sync()
     try:
@@ -79,7 +80,7 @@ def test_packets_that_no_acl_allows(session: Session, lab_cluster: Lab) -> None:
         lab_cluster.sync()
 
 
-def test_packets_to_the_gateway_are_not_dropped(session: Session, lab_cluster: Lab) -> None:
+def test_packets_to_the_gateway_are_not_dropped(session: Cluster, lab_cluster: Lab) -> None:
     """OVN looks a copy of each reply up in a table of its own, to see that the gateway's MAC binding is in use."""
     assert lab_cluster.ping("default/dhcp-pod", "203.0.113.1")
     before = read_drop_counters(session)
@@ -91,7 +92,7 @@ def test_packets_to_the_gateway_are_not_dropped(session: Session, lab_cluster: L
 
 
 @pytest.mark.slow
-def test_a_policy_that_is_newer_than_what_was_read(session: Session, lab_cluster: Lab) -> None:
+def test_a_policy_that_is_newer_than_what_was_read(session: Cluster, lab_cluster: Lab) -> None:
     before = read_drop_counters(session)
     for table in ("ACL", "Port_Group"):
         NorthboundRows(session).by_text(table, "name", "")  # is used again for a minute

@@ -14,8 +14,9 @@ import pytest
 from textual.message import Message
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow import capture_round, packets
 from ko_tui.backend.commands.follow.model import ENOUGH, Gap, PathCapture
@@ -38,7 +39,7 @@ WIRE = "add table bridge t; add chain bridge t c {{ type filter hook forward pri
 
 
 @pytest.fixture
-def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
+def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="allow-write")
     opened = open_session(options)
@@ -46,7 +47,7 @@ def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyP
     opened.close()
 
 
-def probe(session: Session, packet: str) -> tuple[PathCapture, ...]:
+def probe(session: Cluster, packet: str) -> tuple[PathCapture, ...]:
     return follow(session, trace_request(session, parse_line(packet)), probe=True)
 
 
@@ -305,7 +306,7 @@ FAULTS = (
 
 @pytest.mark.sample(every=6)
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.made.__name__)
-def test_the_fault_is_located(running_lab: RunningLab, session: Session, fault: Fault) -> None:
+def test_the_fault_is_located(running_lab: RunningLab, session: Cluster, fault: Fault) -> None:
     with fault.made(running_lab):
         said = text(probe(session, fault.packet))
     assert fault.said in said
@@ -315,7 +316,7 @@ def test_the_fault_is_located(running_lab: RunningLab, session: Session, fault: 
     "packet", ["default/client default/web-0 tcp 8080", "default/client fd00:10:16::c udp 53"]
 )
 def test_a_healthy_connection_is_seen_at_every_place(
-    running_lab: RunningLab, session: Session, packet: str
+    running_lab: RunningLab, session: Cluster, packet: str
 ) -> None:
     (way,) = probe(session, packet)
     assert way.loss is None and bool(way.refused) is packet.endswith("udp 53")  # nobody listens there
@@ -338,7 +339,7 @@ def test_probes_of_five_minutes_have_different_ports() -> None:
 
 @pytest.mark.slow
 def test_a_switch_that_does_not_respond(
-    session: Session, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+    session: Cluster, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(capture_round, "LATE_SECONDS", 0.2)  # nothing comes
     switch = running_lab.cluster.node_place("kube-ovn-worker2").daemon("ovs-vswitchd")
@@ -351,7 +352,7 @@ def test_a_switch_that_does_not_respond(
     assert "30 of 30 packets" in said and "ovs-vswitchd on kube-ovn-worker2 does not respond" in said
 
 
-def test_a_node_where_no_command_may_run(session: Session, running_lab: RunningLab) -> None:
+def test_a_node_where_no_command_may_run(session: Cluster, running_lab: RunningLab) -> None:
     pod = session.ovs("kube-ovn-worker2").name
     with running_lab.faults.active("http_status", path=f"{pod}/exec", code=403, message="No exec there"):
         (way,) = probe(session, "default/client default/web-0 icmp")
@@ -362,7 +363,7 @@ def test_a_node_where_no_command_may_run(session: Session, running_lab: RunningL
 
 @pytest.mark.slow
 def test_a_capture_that_does_not_start_is_no_loss(
-    session: Session, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+    session: Cluster, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(capture_round, "READY_SECONDS", 0.5)
     monkeypatch.setattr(capture_round, "LATE_SECONDS", 0.1)
@@ -381,7 +382,7 @@ def test_a_closed_port_is_refused(running_lab: RunningLab, line: CommandLine) ->
 
 
 @pytest.mark.slow
-def test_each_endpoint_of_a_service_is_followed(session: Session, running_lab: RunningLab) -> None:
+def test_each_endpoint_of_a_service_is_followed(session: Cluster, running_lab: RunningLab) -> None:
     ways = probe(session, "default/server svc/default/web tcp 80")
     assert {way.points[-1].name for way in ways} <= {"default/client", "default/web-0", "default/web-1"}
     assert all(way.loss is None and way.requests[-1] for way in ways), text(ways)
@@ -389,7 +390,7 @@ def test_each_endpoint_of_a_service_is_followed(session: Session, running_lab: R
 
 @pytest.mark.slow
 @pytest.mark.parametrize("late", [0.0, 1.2], ids=["at once", "late"])
-def test_packets_of_the_pod_itself(session: Session, running_lab: RunningLab, late: float) -> None:
+def test_packets_of_the_pod_itself(session: Cluster, running_lab: RunningLab, late: float) -> None:
     """A busy cluster may pass on late what a capture has seen: that is no loss."""
     result = trace_request(session, parse_line("default/client default/web-0 icmp"))
     pings, slow = Cancel(), {"pod": session.ovs("kube-ovn-worker2").name, "command": "tcpdump"}
@@ -408,7 +409,7 @@ def test_packets_of_the_pod_itself(session: Session, running_lab: RunningLab, la
 
 @pytest.mark.slow
 @pytest.mark.parametrize("known", [True, False], ids=["known", "unknown"])
-def test_packets_from_outside(session: Session, running_lab: RunningLab, known: bool) -> None:
+def test_packets_from_outside(session: Cluster, running_lab: RunningLab, known: bool) -> None:
     """Until the gateway knows the MAC address of the next hop, OVN keeps a few replies and drops the others."""
     result = trace_request(session, parse_line(f"{OUTSIDE} 203.0.113.10 icmp"))
     cluster, pings = running_lab.cluster, Cancel()

@@ -7,9 +7,10 @@ from contextlib import closing
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.replicas.replicator import backup_argv
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.running import RunningLab
@@ -20,14 +21,14 @@ RULE = ("ovn-default", "to-lport", "1501", "ip4.dst == 192.0.2.77")
 
 
 @pytest.fixture
-def admin(changed_lab: RunningLab) -> Iterator[Session]:
+def admin(changed_lab: RunningLab) -> Iterator[Cluster]:
     options = SessionOptions(kubeconfig=str(changed_lab.kubeconfig), context="admin")
     with closing(open_session(options)) as opened:
         yield opened
     changed_lab.cluster.nbctl("--wait=sb", "acl-del", *RULE)
 
 
-def test_the_history_ends_with_what_the_leader_serves(changed_lab: RunningLab, admin: Session) -> None:
+def test_the_history_ends_with_what_the_leader_serves(changed_lab: RunningLab, admin: Cluster) -> None:
     cluster = changed_lab.cluster
     cluster.nbctl("--wait=sb", "acl-add", *RULE, "drop")
     log = read_database_log(admin, "nb")
@@ -39,7 +40,7 @@ def test_the_history_ends_with_what_the_leader_serves(changed_lab: RunningLab, a
     assert logged_rules == served_rules and any(row["match"] == RULE[-1] for row in logged_rules.values())
 
 
-def test_the_history_is_not_older_than_the_copy(changed_lab: RunningLab, admin: Session) -> None:
+def test_the_history_is_not_older_than_the_copy(changed_lab: RunningLab, admin: Cluster) -> None:
     before = read_database_log(admin, "nb")
     assert read_database_log(admin, "nb") is before
     changed_lab.cluster.nbctl("--wait=sb", "acl-add", *RULE, "drop")
@@ -48,7 +49,7 @@ def test_the_history_is_not_older_than_the_copy(changed_lab: RunningLab, admin: 
     assert any("acl-add" in transaction.comment for transaction in added)
 
 
-def test_a_copy_in_doubt_gives_an_unverified_history(admin: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_copy_in_doubt_gives_an_unverified_history(admin: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "ko_tui.backend.access.replicas.replicator.Replicator._doubt", lambda *_: "No leader."
     )

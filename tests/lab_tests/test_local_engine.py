@@ -7,8 +7,9 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.simulator_cache import load_simulator, lock_simulator
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -20,14 +21,14 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.fixture
-def session(running_lab: RunningLab) -> Iterator[Session]:
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
     found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     yield found
     found.close()
 
 
 def test_contents_are_fetched_again_only_when_something_was_written(
-    running_lab: RunningLab, session: Session
+    running_lab: RunningLab, session: Cluster
 ) -> None:
     def twice() -> bool:
         first = load_simulator(session, max_age=0.0).value
@@ -74,7 +75,7 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
         session.close()
 
 
-def test_the_local_engine_says_how_old_its_contents_are(session: Session) -> None:
+def test_the_local_engine_says_how_old_its_contents_are(session: Cluster) -> None:
     request = replace(parse_line("default/client default/server icmp"), engine="local")
     result = trace_request(session, request)
     assert result.explained.verdict is Verdict.DELIVERED

@@ -6,9 +6,9 @@ from contextlib import closing
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.commands.trace.query import TraceQuery
 from tests.lab.running import RunningLab
 
@@ -21,7 +21,7 @@ def test_an_untranslated_packet_reaches_no_endpoint(running_lab: RunningLab, opt
     """It is delivered to the physical network, still with the address of the Service."""
     running_lab.cluster.nbctl("--wait=hv", "ls-lb-del", *BALANCER)
     try:
-        with closing(Session(open_live(str(running_lab.kubeconfig), "admin"), SessionOptions())) as session:
+        with closing(Cluster(open_live(str(running_lab.kubeconfig), "admin"), SessionOptions())) as session:
             report = TraceQuery(words=(f"default/dhcp-pod svc/default/web tcp 80 {option}",)).run(session)
     finally:
         running_lab.cluster.nbctl("--wait=hv", "ls-lb-add", *BALANCER)

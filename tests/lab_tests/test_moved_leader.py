@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.access.cluster import connection as leading
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.runner import CommandRun, CommandRunner
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.operations.backup import backup
 from ko_tui.backend.commands.operations.tools import run_tool
@@ -38,7 +38,7 @@ WORDS = {
 class Moving:
     """A lab whose leaders move on request, and a session on it that has the old ones in mind."""
 
-    def __init__(self, lab: RunningLab, session: Session, ran: list[CommandRun]) -> None:
+    def __init__(self, lab: RunningLab, session: Cluster, ran: list[CommandRun]) -> None:
         self.lab, self.session, self.ran = lab, session, ran
 
     def move(self, database: DatabaseName) -> int:
@@ -72,7 +72,7 @@ class Moving:
 def moving(changed_lab: RunningLab) -> Iterator[Moving]:
     ran: list[CommandRun] = []
     with opened(changed_lab) as source:
-        session = Session(source, SessionOptions(), audit=lambda run, _a, _r: ran.append(run))
+        session = Cluster(source, SessionOptions(), audit=lambda run, _a, _r: ran.append(run))
         yield Moving(changed_lab, session, ran)
         session.close()
     changed_lab.faults.clear()

@@ -7,9 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.flows import openflow as node_flows
 from ko_tui.backend.model.flows.openflow import southbound_rows
 from ko_tui.backend.model.flows.openflow_tables import stage_of
@@ -24,13 +25,13 @@ NODE = "kube-ovn-worker"
 
 
 @pytest.fixture
-def session(running_lab: RunningLab) -> Iterator[Session]:
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
     opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     yield opened
     opened.close()
 
 
-def test_every_table_has_a_name(session: Session) -> None:
+def test_every_table_has_a_name(session: Cluster) -> None:
     dump = node_flows.dump_flows(session, NODE)
     tables = table_keys(RELEASE)
     assert dump.version is not None and table_keys(dump.version) == tables
@@ -46,7 +47,7 @@ def test_every_table_has_a_name(session: Session) -> None:
 
 
 def test_a_node_is_looked_at_while_the_southbound_database_is_down(
-    session: Session, monkeypatch: pytest.MonkeyPatch
+    session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def gone(*_: object, **__: object) -> None:
         raise ClusterError("No server answers.")
@@ -57,7 +58,7 @@ def test_a_node_is_looked_at_while_the_southbound_database_is_down(
     assert dump.command.endswith("-- ovs-ofctl --timeout=60 --no-names dump-flows br-int")
 
 
-def test_what_is_made_without_a_logical_flow_names_its_row(session: Session) -> None:
+def test_what_is_made_without_a_logical_flow_names_its_row(session: Cluster) -> None:
     dump = node_flows.dump_flows(session, NODE)
     rows = southbound_rows(session)
     own = [f for f in dump.flows if f.cookie.strip("0") and f.cookie not in dump.by_cookie]
@@ -67,7 +68,7 @@ def test_what_is_made_without_a_logical_flow_names_its_row(session: Session) -> 
     assert len(named) > 0.9 * len(own), [f.raw for f in own if f.cookie not in rows][:5]
 
 
-def test_a_pod_replaced_meanwhile_is_found_anew(session: Session, running_lab: RunningLab) -> None:
+def test_a_pod_replaced_meanwhile_is_found_anew(session: Cluster, running_lab: RunningLab) -> None:
     gone = session.ovs(NODE)
     words = ("delete", "pod", "-n", gone.namespace, gone.name, "--force", "--wait=false")
     subprocess.run(

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.commands.drops.counters import read_drop_counters
 from ko_tui.backend.commands.drops.query import DropsResult
 from ko_tui.backend.commands.inventory import why
@@ -43,7 +43,7 @@ from tests.lab.topology import NODES, WORKER, WORKER2
 pytestmark = pytest.mark.lab
 
 
-class CountingSession(Session):
+class CountingSession(Cluster):
     """A session that keeps every command that it has run."""
 
     def __init__(self, lab: RunningLab) -> None:

@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.runner import CommandRunner
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.exec_stream import ExecTiming
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import ExecResult, PodRef
 from ko_tui.backend.model.flows.logical import logical_flows
 from ko_tui.backend.paths.trace.request import parse_line
@@ -89,9 +89,9 @@ def left() -> Iterator[RunningLab]:
 
 
 @contextmanager
-def session_on(lab: RunningLab) -> Iterator[Session]:
+def session_on(lab: RunningLab) -> Iterator[Cluster]:
     with opened(lab) as source:
-        session = Session(source, SessionOptions())
+        session = Cluster(source, SessionOptions())
         yield session
         session.close()
 
@@ -194,7 +194,7 @@ def test_lost_nodes_are_not_waited_for(left: RunningLab) -> None:
     hung = left.faults.add("no_handshake", pod=f"({names[0]}|{names[2]})$")
     try:
         with opened(left, timing=ExecTiming(handshake=600.0)) as source:
-            session = Session(source, SessionOptions())
+            session = Cluster(source, SessionOptions())
             session.runner = CommandRunner(Patient(source))  # type: ignore[arg-type]
             assert session.leader("nb").pod.name == names[SURVIVOR] and hung.hits
             assert session.rows("nb", "Logical_Router", ("name",)).value
@@ -207,7 +207,7 @@ def test_lost_nodes_are_not_waited_for(left: RunningLab) -> None:
 async def test_the_status_screen(left: RunningLab) -> None:
     messages: list[Any] = []
     with opened(left) as source:
-        app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace=NAMESPACE)))
+        app = KoTuiApp(lambda: Cluster(source, SessionOptions(kube_ovn_namespace=NAMESPACE)))
         async with app.run_test(size=(140, 40), message_hook=messages.append) as pilot:
             driven = Driven(app, pilot, messages)
             await driven.press("1")

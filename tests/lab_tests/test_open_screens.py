@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.inventory.port_states import read_states
 from ko_tui.backend.paths.reach.connectivity import watched_results
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
@@ -17,7 +17,7 @@ from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
-Watched = tuple[Session, set[str]]
+Watched = tuple[Cluster, set[str]]
 
 
 @pytest.fixture
@@ -25,7 +25,7 @@ def watched(running_lab: RunningLab) -> Iterator[Watched]:
     """A session, and all words of the commands that it has run."""
     words = set[str]()
     with opened(running_lab) as source:
-        session = Session(source, audit=lambda run, _allowed, _reason: words.update(run.argv))
+        session = Cluster(source, audit=lambda run, _allowed, _reason: words.update(run.argv))
         yield session, words
         session.close()
 

@@ -10,9 +10,10 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, kube_ovn
 from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
@@ -54,14 +55,14 @@ add element ip kube-ovn service-ips {{ {EIP} . tcp . 8023 : goto dnat-8023 }}
 
 
 @pytest.fixture
-def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
+def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     yield opened
     opened.close()
 
 
-def traced(session: Session, packet: str) -> TraceResult:
+def traced(session: Cluster, packet: str) -> TraceResult:
     return trace_request(session, parse_line(packet))
 
 
@@ -74,11 +75,11 @@ def traced(session: Session, packet: str) -> TraceResult:
         ("10.16.0.11 default/client icmp", "client.default"),  # the address of a pod is that pod
     ],
 )
-def test_the_way_in(session: Session, packet: str, port: str) -> None:
+def test_the_way_in(session: Cluster, packet: str, port: str) -> None:
     assert traced(session, packet).explained.trace.outputs == [port]
 
 
-def test_a_node_port(running_lab: RunningLab, session: Session) -> None:
+def test_a_node_port(running_lab: RunningLab, session: Cluster) -> None:
     def change(number: int | None) -> None:
         running_lab.patch(
             "Service", "web", "default", lambda item: item["spec"]["ports"][0].update(nodePort=number)
@@ -92,7 +93,7 @@ def test_a_node_port(running_lab: RunningLab, session: Session) -> None:
     assert any("kube-proxy on kube-ovn-worker" in reason.why for reason in result.plan.reasons)
 
 
-def test_a_node_port_of_local_endpoints(running_lab: RunningLab, session: Session) -> None:
+def test_a_node_port_of_local_endpoints(running_lab: RunningLab, session: Cluster) -> None:
     """Service sticky has endpoints on the control plane and on worker2."""
 
     def local(item: dict[str, Any]) -> None:
@@ -110,7 +111,7 @@ def test_a_node_port_of_local_endpoints(running_lab: RunningLab, session: Sessio
     assert result.plan.packet.ip_src == "192.0.2.7"  # which other nodes would translate
 
 
-def test_what_nothing_leads_to(session: Session) -> None:
+def test_what_nothing_leads_to(session: Cluster) -> None:
     with pytest.raises(Exception, match="default/client cannot be reached from outside"):
         prepare_trace(session, parse_line(f"{OUTSIDE} default/client icmp"))
 
@@ -125,7 +126,7 @@ def pinged(lab: Lab, source: str, address: str) -> bool:
 @contextmanager
 def gateway_pod(
     running_lab: RunningLab, name: str, labels: dict[str, str], switch: str
-) -> Iterator[tuple[Session, KubeObject]]:
+) -> Iterator[tuple[Cluster, KubeObject]]:
     """Start the pod of a gateway, with an interface net1 to the physical network."""
     lab = running_lab.cluster
     with pytest.MonkeyPatch.context() as patch:
@@ -208,7 +209,7 @@ def _commands(own: str) -> str:
     )
 
 
-def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Session, gateway: str) -> None:
+def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     assert lab_cluster.ping("vpc2/tenant-a", OUTSIDE)
     result = traced(session, f"vpc2/tenant-a {OUTSIDE} icmp")
     assert result.explained.headline.startswith(
@@ -216,7 +217,7 @@ def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Session,
     )
 
 
-def test_a_missing_rule_is_named(lab_cluster: Lab, session: Session, gateway: str) -> None:
+def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     enter = ("ip", "netns", "exec", gateway, *NAT.split())
     run(*enter, "-D", *SNAT.split())
     reached = pinged(lab_cluster, "vpc2/tenant-a", OUTSIDE)
@@ -231,7 +232,7 @@ def test_a_missing_rule_is_named(lab_cluster: Lab, session: Session, gateway: st
     assert lost == {"vpc2/tenant-a", "vpc2/tenant-b"}
 
 
-def test_a_gateway_without_a_route(session: Session, gateway: str) -> None:
+def test_a_gateway_without_a_route(session: Cluster, gateway: str) -> None:
     run("ip", "-n", gateway, "route", "del", "default")
     result = traced(session, "vpc2/tenant-a 192.0.2.7 icmp")
     run("ip", "-n", gateway, "route", "add", "default", "via", OUTSIDE, "dev", "net1")
@@ -239,7 +240,7 @@ def test_a_gateway_without_a_route(session: Session, gateway: str) -> None:
     assert result.explained.headline.endswith("it has no route to 192.0.2.7.")
 
 
-def test_in_through_the_gateway(lab_cluster: Lab, session: Session, gateway: str) -> None:
+def test_in_through_the_gateway(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     result = traced(session, f"{OUTSIDE} {EIP} tcp 8022")
     assert result.explained.trace.outputs == ["tenant-b.vpc2"] and result.plan.packet.dst_port == 8080
     with pytest.raises(Exception, match=f"has no DNAT rule for {EIP} and this port"):
@@ -269,7 +270,7 @@ def connects(namespace: str, port: int, seconds: float = 15.0) -> bool:
         return own.connect_ex((EIP, port)) == 0
 
 
-def reread(session: Session, name: str, family: int) -> None:
+def reread(session: Cluster, name: str, family: int) -> None:
     """Forget what was read of a gateway."""
     session.cache.forget(*((kind, f"kube-system/{name}", family) for kind in ("nat rules", "forwards")))
 
@@ -294,13 +295,13 @@ def described(running_lab: RunningLab, gateway: str) -> Iterator[None]:
         store.delete(kinds.of(kind), "", name)
 
 
-def repairs_of(session: Session, packet: str) -> list[Repair]:
+def repairs_of(session: Cluster, packet: str) -> list[Repair]:
     return find_repairs(session, OvnCopy(session), parse_line(packet)).repairs
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("described")
-def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Session, gateway: str) -> None:
+def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     enter = ("ip", "netns", "exec", gateway, *NAT.split())
     run(*enter, "-D", *SNAT.split())
     try:
@@ -322,7 +323,7 @@ def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Session, gat
 
 
 @pytest.mark.usefixtures("described", "servers")
-def test_a_missing_dnat_rule_is_repaired(lab_cluster: Lab, session: Session, gateway: str) -> None:
+def test_a_missing_dnat_rule_is_repaired(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     (repair,) = repairs_of(session, f"{OUTSIDE} {EIP} tcp 8025")
     spec, outside = repair.edits[0].changed.spec, lab_cluster.netns("gateway")
     assert [(one.kind, one.traffic[0].low, one.traffic[0].high) for one in repair.effects] == [
@@ -347,7 +348,7 @@ def accepted(server: socket.socket) -> bool:
 
 
 def test_several_backends(
-    lab_cluster: Lab, session: Session, gateway: str, servers: dict[str, socket.socket]
+    lab_cluster: Lab, session: Cluster, gateway: str, servers: dict[str, socket.socket]
 ) -> None:
     run("ip", "netns", "exec", gateway, "nft", "-f", "-", stdin=SHARED)
     reached = set[str]()
@@ -367,7 +368,7 @@ def test_several_backends(
 
 @pytest.mark.slow
 def test_an_eip_from_inside(
-    lab_cluster: Lab, session: Session, gateway: str, servers: dict[str, socket.socket]
+    lab_cluster: Lab, session: Cluster, gateway: str, servers: dict[str, socket.socket]
 ) -> None:
     own = lab_cluster.netns("vpc2/tenant-a")
     assert not connects(own, 8022, seconds=0.2), "the trace must say what real packets do"
@@ -397,7 +398,7 @@ def test_an_eip_from_inside(
 
 
 @pytest.fixture
-def writing(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
+def writing(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="allow-write")
     opened = open_session(options)
@@ -417,7 +418,7 @@ def writing(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyP
     ids=["in it", "behind it", "none"],
 )  # fmt: skip
 def test_a_loss_at_a_gateway(
-    lab_cluster: Lab, writing: Session, gateway: str, place: str, change: str, why: str
+    lab_cluster: Lab, writing: Cluster, gateway: str, place: str, change: str, why: str
 ) -> None:
     enter = ("ip", "netns", "exec", lab_cluster.netns(place))
     run(*enter, *change.split())
@@ -460,7 +461,7 @@ def egress(running_lab: RunningLab) -> Iterator[str]:
 
 
 @pytest.mark.slow
-def test_ipv6_through_an_egress_gateway(lab_cluster: Lab, session: Session, egress: str) -> None:
+def test_ipv6_through_an_egress_gateway(lab_cluster: Lab, session: Cluster, egress: str) -> None:
     def headline() -> str:
         reread(session, "egress-0", 6)
         return traced(session, f"default/client {OUTSIDE6} icmp").explained.headline
@@ -479,6 +480,6 @@ def test_ipv6_through_an_egress_gateway(lab_cluster: Lab, session: Session, egre
     assert not pinged(*way)
 
 
-def test_a_nat_gateway_has_no_ipv6(session: Session, gateway: str) -> None:
+def test_a_nat_gateway_has_no_ipv6(session: Cluster, gateway: str) -> None:
     with pytest.raises(Exception, match="a VpcNatGateway translates IPv4 only"):
         prepare_trace(session, parse_line(f"{OUTSIDE6} 2001:db8::20 tcp 8022"))

@@ -11,11 +11,12 @@ from urllib.parse import parse_qsl
 import pytest
 import yaml
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, ForbiddenError, PodRef, Resource, program_name
 from ko_tui.backend.commands.diagnose.checks import diagnose
 from ko_tui.backend.commands.operations.env_check import env_check
@@ -39,7 +40,7 @@ KINDS = RBAC | {
 
 
 @pytest.fixture(scope="module")
-def member(running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Session]:
+def member(running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     admin = open_live(str(running_lab.kubeconfig), "admin")
     for item in rbac_objects("read-only"):
         admin.create(KINDS[item["kind"]], item["metadata"].get("namespace", ""), item)
@@ -58,7 +59,7 @@ def member(running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) ->
 
 @pytest.mark.slow
 def test_reading_works_and_stays_within_the_admission_policy(
-    running_lab: RunningLab, member: Session, tmp_path: Path
+    running_lab: RunningLab, member: Cluster, tmp_path: Path
 ) -> None:
     assert member.namespace == "kube-system"
     assert collect_health(member)
@@ -82,7 +83,7 @@ def test_reading_works_and_stays_within_the_admission_policy(
     assert [(r.verb, r.path) for r in forbidden] == []
 
 
-def test_writing_is_refused_here_and_there(member: Session) -> None:
+def test_writing_is_refused_here_and_there(member: Cluster) -> None:
     leader = member.leader("nb")
     with pytest.raises(PolicyRefusal, match="read-only"):
         member.run(leader.pod, ("ovn-nbctl", "ls-add", "evil"))
@@ -106,7 +107,7 @@ def test_writing_is_refused_here_and_there(member: Session) -> None:
         "cat /etc/shadow",
     ],
 )
-def test_the_server_refuses_what_a_changed_client_would_run(member: Session, line: str) -> None:
+def test_the_server_refuses_what_a_changed_client_would_run(member: Cluster, line: str) -> None:
     """Past the client's own guard: RBAC lets this group exec, the admission policy lets it only read."""
     pod = member.leader("nb").pod if "nbctl" in line else member.ovs("kube-ovn-worker")
     with pytest.raises(ForbiddenError, match="denied request: ko-tui"):

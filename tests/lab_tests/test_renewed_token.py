@@ -12,10 +12,10 @@ from typing import Any, cast
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import NODES, PODS, Cancel, PodRef, UnauthorizedError, WatchEvent
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -187,7 +187,7 @@ def test_between_the_commands_of_a_trace(running_lab: RunningLab, tmp_path: Path
         issuer.renew()
 
     with opened(running_lab, "x", kubeconfig=issuer.config) as source:
-        session = Session(source, SessionOptions(), audit=note)
+        session = Cluster(source, SessionOptions(), audit=note)
         session.pool = cast("ThreadPoolExecutor", OneByOne())
         result = trace_request(session, parse_line("default/client default/server icmp"))
         assert result.explained.verdict is Verdict.DELIVERED

@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.operations.backup import backup
 from ko_tui.backend.commands.operations.tools import run_tool
 from ko_tui.errors import KoError
@@ -33,7 +34,7 @@ CALLS = [
 @pytest.fixture(scope="module")
 def live_and_saved(
     running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[tuple[Session, Session]]:
+) -> Iterator[tuple[Cluster, Cluster]]:
     live = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     file: Path = tmp_path_factory.mktemp("backup") / "nb.db"
     backup(live, "nb", file)
@@ -44,7 +45,7 @@ def live_and_saved(
 
 
 @pytest.mark.parametrize("line", CALLS)
-def test_a_backup_says_what_the_tool_says(live_and_saved: tuple[Session, Session], line: str) -> None:
+def test_a_backup_says_what_the_tool_says(live_and_saved: tuple[Cluster, Cluster], line: str) -> None:
     live, saved = (run_tool(s, prepare_call(line.split())).stdout for s in live_and_saved)
     assert live.strip()
     # The tools' order of rows is that of their memory.
@@ -67,7 +68,7 @@ def outline(text: str) -> list[object]:
     ["nbctl show", "nbctl show ovn-default", "nbctl show ovn-cluster", "nbctl --timeout=9 show vpc2", "sbctl show"],
 )  # fmt: skip
 def test_show_on_a_backup_is_the_tool_s(
-    live_and_saved: tuple[Session, Session], line: str, tmp_path: Path
+    live_and_saved: tuple[Cluster, Cluster], line: str, tmp_path: Path
 ) -> None:
     live, saved = live_and_saved
     said = run_tool(live, prepare_call(line.split())).stdout
@@ -90,7 +91,7 @@ def test_show_on_a_backup_is_the_tool_s(
         ("nbctl meter-list", "list, find, get, show, acl-list"),
     ],
 )
-def test_what_is_not_there_is_told(live_and_saved: tuple[Session, Session], line: str, words: str) -> None:
+def test_what_is_not_there_is_told(live_and_saved: tuple[Cluster, Cluster], line: str, words: str) -> None:
     with pytest.raises(KoError) as told:
         run_tool(live_and_saved[1], prepare_call(line.split()))
     assert words in f"{told.value.what} {told.value.next_step}"

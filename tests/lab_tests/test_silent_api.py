@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube import api_client
 from ko_tui.backend.access.kube.stall import StallDetector
-from ko_tui.backend.access.session import Session
 from ko_tui.screens import error_banner, title_line
 from tests.integration.source_lab import opened
 from tests.lab.handle import ApiOnlyLab
@@ -38,7 +38,7 @@ async def test_the_screen_says_so_until_it_answers(
     monkeypatch.setattr(title_line, "TICK_SECONDS", 0.1)
     fault = own_api.faults.add("hang", path="/nodes")
     with opened(own_api) as source:
-        app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system")))
+        app = KoTuiApp(lambda: Cluster(source, SessionOptions(kube_ovn_namespace="kube-system")))
         async with app.run_test(size=(80, 24)) as pilot:
             driven = Driven(app, pilot, [])
             await driven.sees("The API server has not responded for", "still waiting.", "ctrl+c stops")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.render.status.health import health_lines
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.lab
 @pytest.mark.slow
 def test_a_slow_leader(running_lab: RunningLab) -> None:
     with opened(running_lab) as source:
-        session = Session(source)
+        session = Cluster(source)
         pod = session.leader("sb").pod.name
         session.forget_leader("sb")
         with running_lab.faults.active("latency", path=f"/{pod}/exec", seconds=2.5):

@@ -9,11 +9,11 @@ from urllib.parse import parse_qs
 import pytest
 
 from ko_tui.backend.access.cluster import runner
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.batch import split_batch
 from ko_tui.backend.access.guard.check import guard_for
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import ExecOutputLimitError
 from ko_tui.backend.commands.operations.backup import backup
 from ko_tui.backend.commands.snapshot.save import save_snapshot
@@ -56,7 +56,7 @@ def test_the_guard_is_asked(running_lab: RunningLab, tmp_path: Path) -> None:
         allowed(words)
 
     with opened(running_lab) as source:
-        session = Session(
+        session = Cluster(
             source, SessionOptions(), guard=guard, audit=lambda run, fine, _why: written.append((run, fine))
         )
         manifest = save_snapshot(session, tmp_path / "lab.kosnap")
@@ -73,7 +73,7 @@ def test_what_goes_to_the_disk_may_be_large(
     """The bound on a command's output is for what is kept in memory."""
     monkeypatch.setattr(runner, "MAX_OUTPUT", 10_000)
     with opened(running_lab) as source:
-        session = Session(source, SessionOptions(kube_ovn_namespace="kube-system"))
+        session = Cluster(source, SessionOptions(kube_ovn_namespace="kube-system"))
         assert backup(session, "sb", tmp_path / "sb.db").size > 100_000
         with pytest.raises(ExecOutputLimitError):
             session.rows("sb", "Logical_Flow")

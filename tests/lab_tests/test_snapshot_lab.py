@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.backend.commands.status.collect import collect_health
@@ -39,13 +40,13 @@ REQUESTS = [
 @pytest.fixture(scope="module")
 def sessions(
     running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[tuple[Session, Session]]:
+) -> Iterator[tuple[Cluster, Cluster]]:
     """The live cluster, and a snapshot of it."""
     live = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     file = tmp_path_factory.mktemp("snapshot") / "lab.kosnap"
     manifest = save_snapshot(live, file)
     assert not manifest.failed
-    saved = Session(open_snapshot(file))
+    saved = Cluster(open_snapshot(file))
     yield live, saved
     saved.close()
     live.close()
@@ -53,7 +54,7 @@ def sessions(
 
 @pytest.mark.sample(every=3)
 @pytest.mark.parametrize("line", REQUESTS)
-def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Session, Session], line: str) -> None:
+def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Cluster, Cluster], line: str) -> None:
     request = parse_line(line)
     live, saved = (trace_request(session, request).explained for session in sessions)
     assert live.verdict is not Verdict.UNKNOWN
@@ -62,12 +63,12 @@ def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Session, 
     assert [s.title for s in saved.stages] == [s.title for s in live.stages]
 
 
-def test_the_inventory_is_the_same(sessions: tuple[Session, Session]) -> None:
+def test_the_inventory_is_the_same(sessions: tuple[Cluster, Cluster]) -> None:
     live, saved = (session.inventory().endpoints for session in sessions)
     assert {e.key for e in saved} == {e.key for e in live}
 
 
-def test_the_logs_of_the_nodes_are_saved(sessions: tuple[Session, Session]) -> None:
+def test_the_logs_of_the_nodes_are_saved(sessions: tuple[Cluster, Cluster]) -> None:
     live, saved = (read_daemon_logs(session, "kube-ovn-worker2") for session in sessions)
     assert {"ovn-controller", "kube-ovn-cni"} == set(saved)
     assert any("Claiming lport web-0.default" in line.text for line in saved["ovn-controller"])
@@ -75,7 +76,7 @@ def test_the_logs_of_the_nodes_are_saved(sessions: tuple[Session, Session]) -> N
 
 
 @pytest.mark.parametrize("database", ["nb", "sb"])
-def test_the_history_is_saved(sessions: tuple[Session, Session], database: DatabaseName) -> None:
+def test_the_history_is_saved(sessions: tuple[Cluster, Cluster], database: DatabaseName) -> None:
     live, saved = (read_database_log(session, database).history for session in sessions)
     assert saved.since == live.since and len(saved.transactions) > 10
     times = [each.time for each in live.transactions[: len(saved.transactions)]]
@@ -102,7 +103,7 @@ def test_nodes_beyond_the_limit_are_not_read_and_are_named(
 
 @pytest.mark.slow
 def test_a_snapshot_is_saved_although_checks_crash(
-    sessions: tuple[Session, Session], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    sessions: tuple[Cluster, Cluster], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with recording_crashes(), monkeypatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path))
@@ -110,5 +111,5 @@ def test_a_snapshot_is_saved_although_checks_crash(
         patch.setattr("ko_tui.backend.commands.status.collect.evaluate_health", None)
         manifest = save_snapshot(sessions[0], tmp_path / "lab.kosnap")
     assert [failure.what for failure in manifest.failed] == ["health", "health"]
-    with closing(Session(open_snapshot(tmp_path / "lab.kosnap"))) as saved:
+    with closing(Cluster(open_snapshot(tmp_path / "lab.kosnap"))) as saved:
         assert not collect_health(saved).unread

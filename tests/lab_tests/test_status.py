@@ -15,9 +15,10 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube import api_client
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.commands.diagnose.checks import diagnose
@@ -47,7 +48,7 @@ from tests.startup_records import RECORDS
 pytestmark = pytest.mark.lab
 
 
-def opened(lab: RunningLab) -> Session:
+def opened(lab: RunningLab) -> Cluster:
     return open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
 
 
@@ -428,7 +429,7 @@ def test_a_saved_cluster_has_the_findings_of_its_nodes(broken: RunningLab, tmp_p
     session = opened(broken)
     save_snapshot(session, tmp_path / "lab.kosnap")
     session.close()
-    assert keys(collect_health(Session(open_snapshot(tmp_path / "lab.kosnap")))) == {"node.interface"}
+    assert keys(collect_health(Cluster(open_snapshot(tmp_path / "lab.kosnap")))) == {"node.interface"}
     place.run("ip", "link", "set", "eth1", "up")
     health_when(broken, lambda h: not keys(h))
 
@@ -631,7 +632,7 @@ def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: P
         for redact in (False, True):
             file = tmp_path / f"{redact}.kosnap"
             SnapshotQuery("save", str(file), redact=redact).run(session)
-            saved = Session(open_snapshot(file))
+            saved = Cluster(open_snapshot(file))
             health = collect_health(saved)
             (failed,) = all_failed_pods(Model(saved))
             text = saved.source.logs(PodRef(failed.namespace, failed.name, failed.container), previous=True)

@@ -6,9 +6,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, require_success
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status.collect import collect_health
 from tests.lab.running import RunningLab
 
@@ -16,7 +17,7 @@ NODE = "kube-ovn-worker"
 
 
 @pytest.fixture
-def session(running_lab: RunningLab) -> Iterator[Session]:
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
     """A session on the lab while the switch of a node is frozen."""
     pid = running_lab.cluster.node_place(NODE).daemon("ovs-vswitchd")
     opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
@@ -30,7 +31,7 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
 
 
 @pytest.mark.slow
-def test_it_is_told_as_one_that_is_stuck(session: Session) -> None:
+def test_it_is_told_as_one_that_is_stuck(session: Cluster) -> None:
     run = session.run(session.ovs(NODE), ("ovs-ofctl", "--timeout=1", "dump-flows", "br-int"), timeout=30)
     with pytest.raises(ToolFailedError) as caught:
         require_success(run)

@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.commands.inventory.policies import policies_of
 from ko_tui.backend.model.state.pod_annotations import describe_annotations
@@ -20,13 +21,13 @@ from tests.lab.running import RunningLab
 
 
 @pytest.fixture
-def session(own_api: ApiOnlyLab) -> Iterator[Session]:
+def session(own_api: ApiOnlyLab) -> Iterator[Cluster]:
     opened = open_session(SessionOptions(kubeconfig=str(own_api.kubeconfig), context="admin"))
     yield opened
     opened.close()
 
 
-def endpoint(session: Session, key: str) -> Endpoint:
+def endpoint(session: Cluster, key: str) -> Endpoint:
     return next(e for e in session.inventory().endpoints if e.key == key)
 
 
@@ -34,7 +35,7 @@ def told(touches: list[Any]) -> dict[str, str]:
     return {f"{t.kind} {t.name}": t.words for t in touches}
 
 
-def test_services_by_selector_and_by_slice(session: Session, own_api: ApiOnlyLab) -> None:
+def test_services_by_selector_and_by_slice(session: Cluster, own_api: ApiOnlyLab) -> None:
     client = endpoint(session, "default/client")
     found = told(services_of(session, client))
     assert "10.16.0.10 ready" in found["Service default/web"]
@@ -48,7 +49,7 @@ def test_services_by_selector_and_by_slice(session: Session, own_api: ApiOnlyLab
     assert told(services_of(session, client)).get("Service default/web", "") != found["Service default/web"]
 
 
-def test_policies_of_every_kind(session: Session) -> None:
+def test_policies_of_every_kind(session: Cluster) -> None:
     words = told(policies_of(session, endpoint(session, "prod/api-6b9f7")))
     assert words["NetworkPolicy prod/np1"] == "TCP 80 from pods with role=client in namespace default"
     assert told(policies_of(session, endpoint(session, "default/client"))) == {}
@@ -58,7 +59,7 @@ def test_policies_of_every_kind(session: Session) -> None:
     )
 
 
-def test_a_cluster_wide_policy_names_its_subject(session: Session, own_api: ApiOnlyLab) -> None:
+def test_a_cluster_wide_policy_names_its_subject(session: Cluster, own_api: ApiOnlyLab) -> None:
     kind = own_api.server.catalogue.of("AdminNetworkPolicy")
     rule = {"action": "Deny", "from": [{"namespaces": {}}]}
     for name, labels in (("for-prod", {"app": "api"}), ("for-nobody", {"app": "nothing"})):
@@ -74,13 +75,13 @@ def test_a_cluster_wide_policy_names_its_subject(session: Session, own_api: ApiO
     assert "AdminNetworkPolicy for-nobody" not in words
 
 
-def test_backends_of_a_service(session: Session) -> None:
+def test_backends_of_a_service(session: Cluster) -> None:
     found = told(backends_of(session, endpoint(session, "svc/default/web")))
     assert found["Backend 10.16.0.10"] == "default/client, ready"
     assert backends_of(session, endpoint(session, "svc/default/empty")) == []
 
 
-def test_annotations_in_words(session: Session) -> None:
+def test_annotations_in_words(session: Cluster) -> None:
     pod = session.source.get(PODS, "prod", "db-0")
     words = dict(describe_annotations(pod.annotations, "ovn"))
     assert words["security_groups"] == "security groups: sg1"

@@ -7,10 +7,10 @@ from contextlib import closing, contextmanager
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import PODS, SERVICES, PodRef
 from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.trace.query import TraceQuery
@@ -25,7 +25,7 @@ DROPPED = "default/server prod/api-6b9f7 tcp 80"
 TO_SERVICE = "default/server svc/default/web tcp 80"
 
 
-class Command(Session):
+class Command(Cluster):
     """One run of ``ko-tui trace``, with its requests."""
 
     def __init__(self, lab: RunningLab) -> None:

@@ -7,8 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.access import source as interface
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.trace import ovn_trace
 from ko_tui.backend.paths.trace.model import TraceFailedError
 from ko_tui.backend.paths.trace.request import parse_line
@@ -24,7 +25,7 @@ LINE = "default/client default/server icmp"
 
 
 @pytest.fixture
-def session(running_lab: RunningLab) -> Iterator[Session]:
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
     found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     yield found
     found.close()
@@ -32,7 +33,7 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
     running_lab.labels.follow()
 
 
-def trace(session: Session) -> Verdict:
+def trace(session: Cluster) -> Verdict:
     return trace_request(session, parse_line(LINE)).explained.verdict
 
 
@@ -53,7 +54,7 @@ def trace(session: Session) -> Verdict:
     ],
 )
 def test_faults_are_told(
-    running_lab: RunningLab, session: Session, kind: str, conditions: dict[str, object], error: type[KoError]
+    running_lab: RunningLab, session: Cluster, kind: str, conditions: dict[str, object], error: type[KoError]
 ) -> None:
     with running_lab.faults.active(kind, **conditions) as fault:  # type: ignore[arg-type]
         with pytest.raises(KoError) as caught:
@@ -64,14 +65,14 @@ def test_faults_are_told(
     assert trace(session) is Verdict.DELIVERED  # the session is still alive
 
 
-def test_one_cut_stream_is_asked_again(running_lab: RunningLab, session: Session) -> None:
+def test_one_cut_stream_is_asked_again(running_lab: RunningLab, session: Cluster) -> None:
     with running_lab.faults.active("cut_stream", command="ovn-trace", after=500, times=1) as fault:
         assert trace(session) is Verdict.DELIVERED
         assert fault.hits == 1
 
 
 def test_a_frozen_ovn_trace_is_ended(
-    running_lab: RunningLab, session: Session, monkeypatch: pytest.MonkeyPatch
+    running_lab: RunningLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(ovn_trace, "TRACE_SECONDS", 2)
     monkeypatch.setattr(ovn_trace, "MARGIN", 3)
@@ -85,7 +86,7 @@ def test_a_frozen_ovn_trace_is_ended(
 
 
 @pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
-def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Session, fault: str) -> None:
+def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Cluster, fault: str) -> None:
     real = session.leader("sb").pod.name
     getattr(running_lab.labels, fault)("sb")
     session.cache.forget()
@@ -97,7 +98,7 @@ def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Session, f
 @pytest.mark.sample(every=3)
 @pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
 def test_ovn_trace_spares_the_leader_whatever_the_labels(
-    running_lab: RunningLab, session: Session, fault: str
+    running_lab: RunningLab, session: Cluster, fault: str
 ) -> None:
     real = session.leader("sb").pod
     getattr(running_lab.labels, fault)("sb")
@@ -106,7 +107,7 @@ def test_ovn_trace_spares_the_leader_whatever_the_labels(
     assert result.explained.arrives and result.commands[-1].pod != real
 
 
-def test_the_label_may_be_left_on_a_dead_pod(running_lab: RunningLab, session: Session) -> None:
+def test_the_label_may_be_left_on_a_dead_pod(running_lab: RunningLab, session: Cluster) -> None:
     running_lab.labels.on_dead_pod("sb")
     session.cache.forget()
     assert trace(session) is Verdict.DELIVERED

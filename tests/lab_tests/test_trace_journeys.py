@@ -7,8 +7,9 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.return_path import reply_request
@@ -24,7 +25,7 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.fixture(scope="module")
-def session(running_lab: RunningLab) -> Iterator[Session]:
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
     # A real packet, so that the gateway's MAC address is learned before a trace goes there.
     cluster = running_lab.cluster
     assert cluster.ping("default/dhcp-pod", "203.0.113.1")
@@ -76,7 +77,7 @@ JOURNEYS = [
 @pytest.mark.sample(every=3)
 @pytest.mark.parametrize(("line", "changes", "verdict", "end"), JOURNEYS, ids=lambda v: str(v)[:40])
 def test_journeys(
-    session: Session, line: str, changes: dict[str, object], verdict: Verdict | None, end: str
+    session: Cluster, line: str, changes: dict[str, object], verdict: Verdict | None, end: str
 ) -> None:
     plan = prepare_trace(session, replace(parse_line(line), **changes))  # type: ignore[arg-type]
     result = trace_whole_path(session, session.other, plan)
@@ -97,24 +98,24 @@ def test_journeys(
     assert plan.reasons and all(reason.why for reason in plan.reasons)
 
 
-def test_what_next_asks_the_cluster_that_is_open(session: Session) -> None:
+def test_what_next_asks_the_cluster_that_is_open(session: Cluster) -> None:
     steps = trace_request(session, parse_line("default/server prod/api-6b9f7 tcp 80")).explained.next_steps
     where = f"--kubeconfig {session.options.kubeconfig} --context admin"
     assert steps[0].endswith(f"kubectl {where} describe networkpolicy -n prod np1")
 
 
-def test_source_nat_is_traced(session: Session) -> None:
+def test_source_nat_is_traced(session: Cluster) -> None:
     result = trace_request(session, parse_line("default/dhcp-pod 203.0.113.1 icmp"))
     assert any("ct_snat" in action for stage in result.explained.stages for action in stage.stage.actions)
 
 
-def test_a_chosen_backend(session: Session) -> None:
+def test_a_chosen_backend(session: Cluster) -> None:
     request = replace(parse_line("default/client svc/default/web tcp 80"), backend="10.16.0.13:8080")
     result = trace_request(session, request)
     assert result.explained.trace.outputs == ["web-1.default"]
 
 
-def test_what_cannot_be_traced_says_why(session: Session) -> None:
+def test_what_cannot_be_traced_says_why(session: Cluster) -> None:
     from ko_tui.errors import KoError
 
     for line, word in (
@@ -132,14 +133,14 @@ def test_what_cannot_be_traced_says_why(session: Session) -> None:
         assert caught.value.next_step
 
 
-def test_the_underlay_gateway_is_asked_on_the_wire(session: Session) -> None:
+def test_the_underlay_gateway_is_asked_on_the_wire(session: Cluster) -> None:
     plan = prepare_trace(session, parse_line("default/underlay 198.51.100.7 icmp"))
     mac = next(r for r in plan.reasons if r.field == "dst MAC")
     assert "replied to" in mac.why
     assert any("arping" in run.argv for run in plan.commands)
 
 
-def test_the_reply_of_a_service_connection(session: Session) -> None:
+def test_the_reply_of_a_service_connection(session: Cluster) -> None:
     forward = trace_request(session, parse_line("default/server svc/default/web tcp 80"))
     reply = reply_request(session, forward)
     assert reply.ct and reply.ct[0] == "est,rpl"
@@ -159,7 +160,7 @@ def test_the_reply_of_a_service_connection(session: Session) -> None:
         ("default/client prod/db-0 arp", None),
     ],
 )
-def test_whether_the_answer_comes_back(session: Session, line: str, why: str | None) -> None:
+def test_whether_the_answer_comes_back(session: Cluster, line: str, why: str | None) -> None:
     found = check_return_path(session, trace_request(session, parse_line(line)))
     if why is None:
         assert found is None
@@ -167,7 +168,7 @@ def test_whether_the_answer_comes_back(session: Session, line: str, why: str | N
         assert found is not None and bool(found.why) is bool(why) and why in found.why
 
 
-def test_what_answers_from_outside_comes_in_by_the_node(session: Session) -> None:
+def test_what_answers_from_outside_comes_in_by_the_node(session: Cluster) -> None:
     there = trace_request(session, parse_line("default/client 203.0.113.1 icmp"))
     back = trace_request(session, reply_request(session, there))
     assert back.plan.packet.ip_src == "203.0.113.1"
@@ -176,7 +177,7 @@ def test_what_answers_from_outside_comes_in_by_the_node(session: Session) -> Non
 
 
 def test_the_path_after_an_assumed_arp_reply_is_that_of_ovn_trace_after_a_real_one(
-    session: Session, running_lab: RunningLab
+    session: Cluster, running_lab: RunningLab
 ) -> None:
     cluster = running_lab.cluster
     request = parse_line("default/dhcp-pod 203.0.113.1 tcp 443")

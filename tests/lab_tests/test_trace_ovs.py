@@ -10,9 +10,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_patterns
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.state.switch_ports import switch_ports
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
@@ -36,14 +37,14 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.fixture(scope="module")
-def session(running_lab: RunningLab) -> Iterator[Session]:
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
     found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     with vip_without_backends(running_lab.cluster):
         yield found
     found.close()
 
 
-def traced(session: Session, line: str, **changes: object) -> TraceResult:
+def traced(session: Cluster, line: str, **changes: object) -> TraceResult:
     request = replace(parse_line(line), **changes)  # type: ignore[arg-type]
     result = trace_request(session, request)
     return replace(result, datapath=trace_datapath(session, result))
@@ -67,7 +68,7 @@ WAYS = [
 @pytest.mark.sample(every=3)
 @pytest.mark.parametrize(("line", "changes", "nodes", "end", "ends"), WAYS, ids=lambda v: str(v)[:40])
 def test_the_nodes_agree(
-    session: Session, line: str, changes: dict[str, object], nodes: list[str], end: str, ends: str
+    session: Cluster, line: str, changes: dict[str, object], nodes: list[str], end: str, ends: str
 ) -> None:
     result = traced(session, line, **changes)
     found = result.datapath
@@ -86,7 +87,7 @@ def test_the_nodes_agree(
     assert met == list(range(len(result.explained.stages)))
 
 
-def test_a_service_is_followed_with_the_choice_of_the_logical_trace(session: Session) -> None:
+def test_a_service_is_followed_with_the_choice_of_the_logical_trace(session: Cluster) -> None:
     result = traced(session, "default/client svc/default/web tcp 80", backend="10.16.0.13:8080")
     found = result.datapath
     assert found is not None and found.agrees, found
@@ -100,18 +101,18 @@ def test_a_service_is_followed_with_the_choice_of_the_logical_trace(session: Ses
     assert any("clears it on commit" in step.fit_reason for step in second.lookups)
 
 
-def test_a_hairpin_is_not_followed_wrongly(session: Session) -> None:
+def test_a_hairpin_is_not_followed_wrongly(session: Cluster) -> None:
     found = traced(session, "default/client svc/default/hairpin tcp 80").datapath
     assert found is not None and found.agrees and len(found.passes) == 1
     assert any("hash" in note for note in found.notes)
 
 
-def test_what_ovn_controller_answers(session: Session) -> None:
+def test_what_ovn_controller_answers(session: Cluster) -> None:
     found = traced(session, "default/client default/server icmp", ttl=1).datapath
     assert found is not None and not found.findings
 
 
-def test_through_the_gateway_to_the_outside(session: Session, running_lab: RunningLab) -> None:
+def test_through_the_gateway_to_the_outside(session: Cluster, running_lab: RunningLab) -> None:
     """The router's gateway port is on another node; there the source is rewritten and the packet leaves."""
     cluster = running_lab.cluster
     assert cluster.ping("default/dhcp-pod", "203.0.113.1")
@@ -133,7 +134,7 @@ def test_through_the_gateway_to_the_outside(session: Session, running_lab: Runni
     assert any("with the source rewritten to" in action for action in found.passes[-1].actions)
 
 
-def test_an_established_connection(session: Session) -> None:
+def test_an_established_connection(session: Cluster) -> None:
     """Behind the states that are given both traces take the same."""
     found = traced(session, "default/client default/web-0 tcp 8080", ct=("est",)).datapath
     assert found is not None and found.agrees and found.compared == found.stages
@@ -160,7 +161,7 @@ def test_on_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixt
     assert raw.startswith("# tcp") and raw.count("Datapath actions: ") == 4
 
 
-def test_what_runs_passes_the_policy_that_a_cluster_can_enforce(session: Session) -> None:
+def test_what_runs_passes_the_policy_that_a_cluster_can_enforce(session: Cluster) -> None:
     """The admission policy is made of these expressions."""
     result = traced(session, "default/client default/web-0 icmp", family=6)
     assert result.datapath is not None
@@ -172,7 +173,7 @@ def test_what_runs_passes_the_policy_that_a_cluster_can_enforce(session: Session
         assert any(line.match(SEPARATOR.join(run.argv)) for line in lines), run.argv
 
 
-def test_counts_have_the_rates_of_the_last_looks(session: Session, lab_cluster: Lab) -> None:
+def test_counts_have_the_rates_of_the_last_looks(session: Cluster, lab_cluster: Lab) -> None:
     result = traced(session, "default/client default/web-0 icmp")
     assert result.datapath is not None
     counted = live_counts(session, result.datapath)
@@ -314,7 +315,7 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
     ],
 )
 def test_what_the_pod_itself_does_not_send_is_told(
-    running_lab: RunningLab, session: Session, change: str, back: str, key: str
+    running_lab: RunningLab, session: Cluster, change: str, back: str, key: str
 ) -> None:
     source, cluster = "default/client", running_lab.cluster
     mac = prepare_trace(session, parse_line(f"{source} default/dhcp-pod icmp")).source.mac

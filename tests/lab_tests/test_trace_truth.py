@@ -12,8 +12,9 @@ from itertools import compress
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
@@ -42,7 +43,7 @@ BY_CHANCE = {ip for s in SERVICES for ip in s.ips if any(EIP_TARGET in pod(key).
 
 
 @pytest.fixture(scope="module")
-def session(running_lab: RunningLab) -> Iterator[Session]:
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
     found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     yield found
     found.close()
@@ -60,7 +61,7 @@ def contradicted(lab: RunningLab, predicted: Mapping[Connection, bool]) -> list[
 
 @pytest.mark.sample(every=5)
 @pytest.mark.parametrize("source", SOURCES)
-def test_the_verdict_is_what_happens(running_lab: RunningLab, session: Session, source: str) -> None:
+def test_the_verdict_is_what_happens(running_lab: RunningLab, session: Cluster, source: str) -> None:
     targets = [
         (name, address, port)
         for name, address, port in (*PODS, *VIPS)
@@ -77,7 +78,7 @@ def test_the_verdict_is_what_happens(running_lab: RunningLab, session: Session, 
 
 
 def test_a_pod_with_a_floating_address_answers_other_subnets_through_it(
-    running_lab: RunningLab, session: Session
+    running_lab: RunningLab, session: Cluster
 ) -> None:
     """Its route by source address is longer than the way to the other subnet: a request arrives, its reply does not."""
     line = "default/dhcp-pod default/web-0 tcp 8080"
@@ -87,7 +88,7 @@ def test_a_pod_with_a_floating_address_answers_other_subnets_through_it(
     assert running_lab.cluster.ask("default/dhcp-pod", EIP_TARGET, 8080, seconds=0.3) == ""
 
 
-def test_another_pod_with_the_address_that_was_meant_is_told(session: Session) -> None:
+def test_another_pod_with_the_address_that_was_meant_is_told(session: Cluster) -> None:
     """vpc2 has the same addresses as the default VPC: default/server and vpc2/tenant-b share one."""
     for engine in ("ovn-trace", "local"):
         request = replace(parse_line("vpc2/tenant-a default/server tcp 22"), engine=engine)
@@ -111,7 +112,7 @@ def test_another_pod_with_the_address_that_was_meant_is_told(session: Session) -
     ],
 )
 def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
-    running_lab: RunningLab, session: Session, source: str, address: str, arrives: bool, why: str
+    running_lab: RunningLab, session: Cluster, source: str, address: str, arrives: bool, why: str
 ) -> None:
     explained = trace_request(session, parse_line(f"{source} {address} icmp")).explained
     cluster = running_lab.cluster
@@ -133,7 +134,7 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
         "node//kube-ovn-worker default/multi@net1 icmp",
     ],
 )
-def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Session, line: str) -> None:
+def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Cluster, line: str) -> None:
     source, name, *what = line.split()
     address = name
     if not name[0].isdigit() and ":" not in name:
@@ -158,7 +159,7 @@ def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Se
 
 @pytest.mark.parametrize(("name", "port"), [("prod/api-6b9f7", 80), ("default/web-0", 8080)])
 def test_who_reaches_a_pod_is_who_gets_an_answer(
-    running_lab: RunningLab, session: Session, name: str, port: int
+    running_lab: RunningLab, session: Cluster, name: str, port: int
 ) -> None:
     found = reach(session, parse_words(["everybody", name, "tcp", str(port)]))
     predicted = {

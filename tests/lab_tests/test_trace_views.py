@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from tests.integration.source_lab import opened
@@ -18,7 +18,7 @@ PING = ("default/client", "default/server", "icmp")
 
 def by_itself(lab: RunningLab, *options: str) -> str:
     with opened(lab) as source:
-        session = Session(source, SessionOptions())
+        session = Cluster(source, SessionOptions())
         tool, *words = prepare_trace(session, parse_line(" ".join(PING))).ovn_trace
         run = session.run(session.leader("sb").pod, (tool, *options, *words))
         session.close()

@@ -9,8 +9,9 @@ from contextlib import closing
 import pytest
 import yaml
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import SERVICES
 from ko_tui.backend.commands.what_if.plan import as_applied
 from ko_tui.backend.commands.what_if.validation import ObjectRefusedError, dry_run
@@ -34,7 +35,7 @@ def lab() -> Iterator[ControllerLab]:
         yield running
 
 
-def is_accepted(session: Session, item: object) -> bool:
+def is_accepted(session: Cluster, item: object) -> bool:
     (manifest,) = read_manifests(json.dumps(item), "case", "default")
     try:
         dry_run(session, as_applied(session, manifest))

@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 from hypothesis import strategies as st
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.commands.query import Query, Result, to_json
 from ko_tui.cli.command_parser import parse_command
@@ -83,7 +83,7 @@ class EditableDemo:
             (place, table, uuid, column) for uuid in list(database.table(table))[:: edit.every][:MAX_ROWS]
         ]
 
-    def open(self, edits: Sequence[Edit] = ()) -> Session:
+    def open(self, edits: Sequence[Edit] = ()) -> Cluster:
         """Return a session with an empty cache. It shares the file of the demo, so do not close it."""
         source = copy(self._source)
         source._databases = dict(self.databases)
@@ -97,7 +97,7 @@ class EditableDemo:
             else:
                 items, index = source._items[self._members[place]], int(path[1])
                 items[index] = _raw(_edited(bytes(items[index]), path[2:], value))
-        return Session(source, SessionOptions(demo=True))
+        return Cluster(source, SessionOptions(demo=True))
 
 
 def _raw(value: object) -> msgspec.Raw:
@@ -121,7 +121,7 @@ def _parse(command: str) -> tuple[Query[Result], Any]:
     return parse_command(name, [], words)
 
 
-def run(session: Session, command: str) -> Result:
+def run(session: Cluster, command: str) -> Result:
     """Return the result of a command, after rendering it as text and JSON. Raises what the command raises."""
     query, args = _parse(command)
     session.options = msgspec.structs.replace(session.options, namespace=args.namespace or "")

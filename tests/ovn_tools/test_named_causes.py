@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.inventory.network_map import network_map
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.paths.trace.request import parse_line
@@ -35,12 +35,12 @@ lr-route-add ovn-cluster 198.51.100.0/28 100.10.0.1
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Session]:
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with model_with(Fault(commands=FAULTS), tmp_path_factory.mktemp("faults")) as session:
         yield session
 
 
-def told(cluster: Session, line: str) -> str:
+def told(cluster: Cluster, line: str) -> str:
     explained = trace_request(cluster, parse_line(line)).explained
     return "\n".join([explained.headline, explained.cause, *explained.notes])
 
@@ -55,16 +55,16 @@ def told(cluster: Session, line: str) -> str:
         ("default/dhcp-pod 8.8.8.8 icmp", "Subnet dhcp-net has no port to its router"),
     ],
 )
-def test_a_trace_names_the_cause(cluster: Session, line: str, cause: str) -> None:
+def test_a_trace_names_the_cause(cluster: Cluster, line: str, cause: str) -> None:
     assert told(cluster, line).count(cause) == 1, told(cluster, line)
 
 
 @pytest.mark.parametrize("line", ["default/server 8.8.8.8 icmp", "default/server default/client icmp"])
-def test_other_packets_are_not_concerned(cluster: Session, line: str) -> None:
+def test_other_packets_are_not_concerned(cluster: Cluster, line: str) -> None:
     assert [word for word in ("is not used", "ovn-ic", "its router") if word in told(cluster, line)] == []
 
 
-def test_status_and_the_map_name_each(cluster: Session) -> None:
+def test_status_and_the_map_name_each(cluster: Cluster) -> None:
     status = "\n".join(f"{one.title} {one.evidence}" for one in collect_health(cluster).findings)
     entries = [entry for top in network_map(cluster) for entry in top.walk()]
     for place, cause in (

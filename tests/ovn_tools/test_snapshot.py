@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace as replace_struct
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.snapshot.source import (
     open_snapshot,
 )
@@ -90,7 +90,7 @@ def saved(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, Path
                   "ls-add", "acme_vpn", "--", "lsp-add", "acme_vpn", "uplink-acme", "--", "create", "DNS",
                   'records={"payroll.acme.example"="10.1.0.11"}')  # fmt: skip
         ovn.settle()
-        session = Session(LocalCluster(ovn))  # type: ignore[arg-type]
+        session = Cluster(LocalCluster(ovn))  # type: ignore[arg-type]
         plain, redacted = directory / "plain.kosnap", directory / "redacted.kosnap"
         save_snapshot(session, plain)
         redact(plain, redacted)
@@ -107,7 +107,7 @@ def test_redaction_covers_what_could_not_be_saved(tmp_path: Path) -> None:
         ovn.settle()
         cluster = LocalCluster(ovn)
         cluster.pods.append(replace_struct(pod("ovs-ovn-1", "ovs"), status={"phase": "Pending"}))
-        session = Session(cluster)  # type: ignore[arg-type]
+        session = Cluster(cluster)  # type: ignore[arg-type]
         save_snapshot(session, tmp_path / "plain")
         session.close()
     redact(tmp_path / "plain", tmp_path / "redacted")
@@ -136,7 +136,7 @@ class TestSaved:
         assert b"ovn-nbctl" in version.stdout
 
     def test_a_session_on_it_finds_the_leader_again(self, saved: tuple[Path, Path]) -> None:
-        session = Session(open_snapshot(saved[0]))
+        session = Cluster(open_snapshot(saved[0]))
         assert session.namespace == "kube-system"
         assert session.leader("sb").pod.name == "ovn-central-1"
         assert not session.live
@@ -181,5 +181,5 @@ class TestSaved:
 
     def test_a_saved_cluster_is_not_saved_again(self, saved: tuple[Path, Path], tmp_path: Path) -> None:
         with pytest.raises(UsageError):
-            save_snapshot(Session(open_snapshot(saved[0])), tmp_path / "again.kosnap")
+            save_snapshot(Cluster(open_snapshot(saved[0])), tmp_path / "again.kosnap")
         assert not list(tmp_path.iterdir())

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.archive import Archive, write_archive
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.what_if.what_if_query import WhatIf
@@ -239,7 +239,7 @@ def test_what_does_not_exist_is_not_deleted(tmp_path: Path, capsys: pytest.Captu
     )
 
 
-def test_a_cancelled_query_stops(model: Session) -> None:
+def test_a_cancelled_query_stops(model: Cluster) -> None:
     cancel = Cancel()
     cancel.cancel()
     with pytest.raises(ExecCancelledError):

@@ -14,10 +14,11 @@ from pathlib import Path
 import pytest
 import yaml
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.diagnose.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
 from ko_tui.backend.commands.operations.perf.failover import UnsafeFailoverError, check_members_healthy
@@ -218,7 +219,7 @@ def test_no_leader_is_killed_while_a_member_is_down(lab: RunningLab) -> None:
     lab.cluster.sync()
 
 
-def _whole(session: Session) -> bool:
+def _whole(session: Cluster) -> bool:
     try:
         check_members_healthy(session)
     except UnsafeFailoverError:
@@ -226,7 +227,7 @@ def _whole(session: Session) -> bool:
     return True
 
 
-def opened(lab: RunningLab) -> Session:
+def opened(lab: RunningLab) -> Cluster:
     return open_session(SessionOptions(str(lab.kubeconfig), "admin", mode="allow-write"))
 
 

@@ -13,10 +13,11 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.operations.backup import backup
 from ko_tui.backend.commands.operations.restore.plan import plan_restore
 from ko_tui.backend.commands.operations.temporary.leftovers import find_leftovers
@@ -63,7 +64,7 @@ def journal(state: Path) -> RestoreJournal:
     return found
 
 
-def opened(lab: RunningLab) -> Session:
+def opened(lab: RunningLab) -> Cluster:
     return open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
 
 

@@ -18,9 +18,9 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.cluster import all_nodes
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.exec_stream import ExecTiming
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import Cancel, ExecTimeoutError, PodRef
 from ko_tui.backend.commands.diagnose.checks import diagnose
 from ko_tui.backend.commands.operations import env_check
@@ -73,9 +73,9 @@ def many() -> Iterator[ManyNodes]:
 
 
 @pytest.fixture
-def session(many: ManyNodes) -> Iterator[Session]:
+def session(many: ManyNodes) -> Iterator[Cluster]:
     with opened(many, timing=ExecTiming(handshake=LIMIT)) as source:
-        found = Session(source, SessionOptions())
+        found = Cluster(source, SessionOptions())
         yield found
         found.close()
 
@@ -95,7 +95,7 @@ def test_the_others_are_there_while_the_silent_ones_are_waited_for(
     monkeypatch.setattr(all_nodes, "SECONDS", 120.0)
     monkeypatch.setattr(all_nodes, "NODE_SECONDS", 120.0)
     with opened(many, timing=ExecTiming(handshake=120.0)) as source:
-        session = Session(source, SessionOptions())
+        session = Cluster(source, SessionOptions())
         report = env_check.env_check(session, on_checks=take, cancel=cancel)
         session.close()
     assert came == OTHERS
@@ -103,7 +103,7 @@ def test_the_others_are_there_while_the_silent_ones_are_waited_for(
     assert said == f"Other checks: stopped when {len(OTHERS)} of {len(OTHERS | NAMES)} nodes had responded"
 
 
-def test_the_silent_ones_are_named(session: Session) -> None:
+def test_the_silent_ones_are_named(session: Cluster) -> None:
     report = env_check.env_check(session)
     assert {c.object for c in report.checks if c.severity is Severity.UNKNOWN} == NAMES
     assert {c.object for c in report.checks if c.key == "geneve.port"} == OTHERS
@@ -111,7 +111,7 @@ def test_the_silent_ones_are_named(session: Session) -> None:
 
 
 def test_a_node_that_answers_ever_so_slowly(
-    many: ManyNodes, session: Session, monkeypatch: pytest.MonkeyPatch
+    many: ManyNodes, session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each answer comes within its limit; all of them together do not."""
     slow = node_name(3)
@@ -126,7 +126,7 @@ def test_a_node_that_answers_ever_so_slowly(
         assert len(env_check.check_node(session, node_name(4), session.cni(node_name(4)))) > 6
 
 
-def test_diagnosis(session: Session) -> None:
+def test_diagnosis(session: Cluster) -> None:
     report = diagnose(session, "all")
     assert {c.object for c in report.checks if c.key == "interface.errors"} == OTHERS
     unknown = {c.object for c in report.checks if c.title == "Node" and c.severity is Severity.UNKNOWN}
@@ -136,7 +136,7 @@ def test_diagnosis(session: Session) -> None:
     assert len(again) == len(NAMES) and all("skipped after an earlier failure" in c.evidence for c in again)
 
 
-def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_logs(session: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(logs, "LINUX", {"addr": logs.LINUX["addr"]})
     told: list[str] = []
     file = tmp_path / "logs.tar.gz"
@@ -157,7 +157,7 @@ def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     assert set(map(str, done.failed)) >= {line for line in failed if line.partition("/")[0] in NAMES}
 
 
-def test_status(session: Session) -> None:
+def test_status(session: Cluster) -> None:
     health = collect.collect_health(session, StatusScope(queried="all"))
     assert {c.node for c in health.chassis if "did not start" in c.problem} == NAMES
     assert {c.node for c in health.chassis if c.flows} == OTHERS
@@ -166,7 +166,7 @@ def test_status(session: Session) -> None:
     assert sampled.not_queried == len(OTHERS | NAMES) - MAX_NODES > 0 and "--all-nodes" in sampled.skipped
 
 
-def test_a_snapshot(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_snapshot(session: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(save, "_NODE_TOOLS", save._NODE_TOOLS[:2])
     monkeypatch.setattr(save, "MAX_NODES", len(NAMES | OTHERS))
     manifest = save.save_snapshot(session, tmp_path / "many.kosnap")

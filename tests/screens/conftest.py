@@ -23,8 +23,9 @@ from textual.pilot import Pilot
 from textual.widgets import Input
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.i18n import set_language
 from ko_tui.render.glyphs import use_glyphs
@@ -45,7 +46,7 @@ ALL_POD_STATES = TIMING._replace(connections_delay=0.01)
 ROUNDS = 20  # at most, of messages that cause other messages: a screen that follows a cluster never rests
 
 
-def open_demo() -> Session:
+def open_demo() -> Cluster:
     """The snapshot that comes with ko-tui."""
     return open_session(SessionOptions(demo=True))
 

@@ -20,8 +20,9 @@ from textual.screen import Screen
 from textual.widget import Widget
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.screens.notices import Notices
@@ -62,7 +63,7 @@ def keys(seed: int, count: int = KEYS) -> list[str]:
     return [chance.choice(kind) for kind in kinds]
 
 
-def demo() -> Session:
+def demo() -> Cluster:
     return open_session(SessionOptions(demo=True))
 
 

@@ -14,9 +14,9 @@ from typing import Any, Literal
 
 import msgspec
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions, SessionTiming
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import (
     Cancel,
     ExecCancelledError,
@@ -287,5 +287,5 @@ class Recorded:
         return
 
 
-def open_recorded(more_pods: int = 0, kind: Literal["live", "snapshot"] = "live") -> Session:
-    return Session(Recorded(more_pods, kind), OPTIONS)  # type: ignore[arg-type]
+def open_recorded(more_pods: int = 0, kind: Literal["live", "snapshot"] = "live") -> Cluster:
+    return Cluster(Recorded(more_pods, kind), OPTIONS)  # type: ignore[arg-type]

@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.status.overview import RecentChanges
 from ko_tui.backend.model.database_log.log import DatabaseLog
 from tests.saved import open_model
@@ -17,7 +17,7 @@ from tests.support.history import history, recorded
 SET_UP = 1798007070.0  # when the recorded lab was ready, and a few changes made
 
 
-def open_with_history() -> Session:
+def open_with_history() -> Cluster:
     """The saved model, whose pods are those of the recorded history."""
     session = open_model()
     for name in ("nb", "sb"):

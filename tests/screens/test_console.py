@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 from textual.events import Hide
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session
 from ko_tui.render.lines import plain
 from ko_tui.screens.console.completion import complete_tool_call, typed_node
 from ko_tui.screens.console.differences import differences
@@ -49,7 +49,7 @@ async def console(
     running: Running, *says: str, size: tuple[int, int] = (80, 24)
 ) -> AsyncIterator[tuple[Driven, Telling]]:
     source = Telling(*says)
-    session = Session(source, OPTIONS)  # type: ignore[arg-type]
+    session = Cluster(source, OPTIONS)  # type: ignore[arg-type]
     async with running(size, open_session=lambda: session, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.screen.query_one(PromptLine).sign)
         await driven.until(
@@ -330,7 +330,7 @@ async def test_tab_goes_through_what_is_offered(running: Running) -> None:
 
 async def test_what_writes_is_run_once_after_its_target_was_typed(running: Running) -> None:
     source = Telling("made")
-    session = Session(source, SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write"))  # type: ignore[arg-type]
+    session = Cluster(source, SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write"))  # type: ignore[arg-type]
     wrote = lambda: [w for w in source.ran if "ls-add" in w]  # noqa: E731
     async with running(open_session=lambda: session, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.session_holder.opened)

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.commands.drops.packets import DroppedPacket
 from ko_tui.config import Settings
@@ -91,9 +91,9 @@ async def test_a_trace_from_a_drop_has_nothing_of_the_trace_before(running: Runn
 
 
 class Counting:
-    """Stands for Session.drops: a live cluster on which one rule drops 10 packets a look."""
+    """Stands for Cluster.drops: a live cluster on which one rule drops 10 packets a look."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Cluster) -> None:
         self.looks = 0
         self.first = read_drop_counters(session)
         self.looked = threading.Event()
@@ -116,7 +116,7 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
         "ko_tui.screens.drops.counters.read_drop_counters",
         lambda _, before, cancel, most=None: found(before, cancel=cancel),
     )
-    monkeypatch.setattr(Session, "live", True)
+    monkeypatch.setattr(Cluster, "live", True)
     monkeypatch.setattr("ko_tui.screens.drops.counters.FIRST_SECONDS", 0.01)
     monkeypatch.setattr("ko_tui.screens.drops.counters.MIN_SECONDS", 0.01)
     return found

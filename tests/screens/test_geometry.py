@@ -10,7 +10,7 @@ import pytest
 from rich.cells import cell_len
 from textual.events import Paste
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import ApiUnavailableError
 from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.config import Settings
@@ -109,15 +109,15 @@ class Hostile(Recorded):
 
 
 @pytest.fixture
-def hostile() -> tuple[Hostile, Callable[[], Session]]:
+def hostile() -> tuple[Hostile, Callable[[], Cluster]]:
     source = Hostile()
-    return source, lambda: Session(source, OPTIONS)  # type: ignore[arg-type]
+    return source, lambda: Cluster(source, OPTIONS)  # type: ignore[arg-type]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [SMALL, (120, 40)], ids=lambda s: f"{s[0]}x{s[1]}")
 async def test_hostile_names_are_shown_and_not_obeyed(
-    running: Running, hostile: tuple[Hostile, Callable[[], Session]], size: tuple[int, int]
+    running: Running, hostile: tuple[Hostile, Callable[[], Cluster]], size: tuple[int, int]
 ) -> None:
     source, opened = hostile
     async with running(size, open_session=opened) as driven:

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from textual.events import Key
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
@@ -148,7 +148,7 @@ async def test_keys_typed_before_the_pods_are_there_wait_for_them(running: Runni
     timing = TIMING._replace(reaction=60.0)
     typed = threading.Event()
 
-    def slow() -> Session:
+    def slow() -> Cluster:
         typed.wait(60)
         return open_model()
 

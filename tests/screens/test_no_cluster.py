@@ -8,12 +8,13 @@ from pathlib import Path
 import pytest
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from tests.screens.conftest import TIMING, Driven, open_demo, unfolded
 
 
-def nothing() -> Session:
+def nothing() -> Cluster:
     return open_session(SessionOptions())
 
 

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.cluster.label_selectors import selector_matches
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
 from ko_tui.screens.inventory.column_dialog import ColumnChoice, ColumnList
@@ -361,7 +361,7 @@ def changing() -> Changing:
 
 
 def opened(source: Recorded) -> Any:
-    return lambda: Session(source, OPTIONS)  # type: ignore[arg-type]
+    return lambda: Cluster(source, OPTIONS)  # type: ignore[arg-type]
 
 
 async def test_news_move_neither_cursor_nor_lines(running: Running, changing: Changing) -> None:

@@ -9,7 +9,6 @@ from ko_tui.backend.access.cluster.cache import TtlCache
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.cluster.runner import CommandRun
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.commands.capture.decode import IcmpHeader
 from ko_tui.backend.commands.drops.counters import DropReport
@@ -25,7 +24,7 @@ from ko_tui.errors import ClusterError
 ECHO_REQUEST = IcmpHeader(4, 8)
 
 
-def way(session: Session, packet: str, *places: CapturePoint) -> PathCapture:
+def way(session: Cluster, packet: str, *places: CapturePoint) -> PathCapture:
     return PathCapture(trace_request(session, parse_line(packet)), list(places))
 
 

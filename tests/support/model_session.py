@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from tests.saved import open_model
 
 
 @pytest.fixture(scope="module")
-def model() -> Session:
+def model() -> Cluster:
     return open_model()

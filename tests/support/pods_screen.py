@@ -8,11 +8,11 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.access.kube.watch import Backoff
-from ko_tui.backend.access.session import Session
 from ko_tui.screens.inventory.pods import PodsScreen
 from tests.lab.handle import ApiOnlyLab
 from tests.screens.conftest import Driven
@@ -28,7 +28,7 @@ async def pods_screen(
     target = load_kubeconfig(kubeconfig or str(lab.kubeconfig), {}).target(context, None)
     source = LiveSource(target, environment={}, backoff=QUICK)
     messages: list[Any] = []
-    app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system")))
+    app = KoTuiApp(lambda: Cluster(source, SessionOptions(kube_ovn_namespace="kube-system")))
     async with app.run_test(size=(120, 30), message_hook=messages.append) as pilot:
         driven = Driven(app, pilot, messages)
         await driven.sees("live", "client")

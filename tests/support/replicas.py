@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import PodRef
 from tests.lab.places import Place
 from tests.lab.round_trips import PATIENT
@@ -21,7 +21,7 @@ from tests.lab.topology import NODES
 KINDS = ("cluster/status", "gzip", "tail", "head", "query", "backup")
 
 
-class Program(Session):
+class Program(Cluster):
     """One run of ko-tui, with the commands that it sends."""
 
     def __init__(self, lab: RunningLab, **options: Any) -> None:

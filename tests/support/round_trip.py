@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
 
 
-def traced(session: Session, line: str) -> str:
+def traced(session: Cluster, line: str) -> str:
     """ "" when the way there and the way back are both delivered, else what stands against it."""
     try:
         there = trace_request(session, parse_line(line))

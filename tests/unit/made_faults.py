@@ -15,7 +15,6 @@ import yaml
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.snapshot.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.access.source import Resource
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
@@ -99,7 +98,7 @@ def mistyped_fip(field: str) -> Fault:
     )
 
 
-def _changed(model: Session, text: str) -> ChangedObjects:
+def _changed(model: Cluster, text: str) -> ChangedObjects:
     found: dict[tuple[Resource, str], KubeObject | None] = {}
     for item in yaml.safe_load(text) or ():
         new, kind = msgspec.convert(item, KubeObject), KINDS[item["kind"]].resource
@@ -110,7 +109,7 @@ def _changed(model: Session, text: str) -> ChangedObjects:
 
 
 @contextlib.contextmanager
-def model_with(fault: str | Fault, folder: Path) -> Iterator[Session]:
+def model_with(fault: str | Fault, folder: Path) -> Iterator[Cluster]:
     """Open the bundled cluster after ``kubectl apply`` of a text. ``folder`` takes its databases."""
     text, objects, commands = Fault(fault) if isinstance(fault, str) else fault
     model = open_model()
@@ -127,7 +126,7 @@ def model_with(fault: str | Fault, folder: Path) -> Iterator[Session]:
             shutil.copy(copy._directory / f"{name}.db", folder)
     source = AppliedSource(model.source, databases, {**changed, **applied.objects})
     source.folder = folder
-    session = Session(source, model.options)  # type: ignore[arg-type]
+    session = Cluster(source, model.options)  # type: ignore[arg-type]
     yield session
     session.close()
     model.close()

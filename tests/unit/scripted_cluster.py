@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.modes import Mode
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import ExecResult, PodRef
 from tests.screens.recorded import Recorded
 
@@ -30,7 +30,7 @@ class Scripted(Recorded):
         return sum(word in argv for argv in self.ran)
 
 
-def scripted(script: Script = lambda _: None, mode: Mode = "read-only") -> tuple[Session, Scripted]:
+def scripted(script: Script = lambda _: None, mode: Mode = "read-only") -> tuple[Cluster, Scripted]:
     """Return a session on a scripted source, and that source."""
     source: Any = Scripted(script)
-    return Session(source, SessionOptions(namespace="kube-system", mode=mode)), source
+    return Cluster(source, SessionOptions(namespace="kube-system", mode=mode)), source

@@ -15,19 +15,7 @@ from ko_tui.backend.access.kube.kubeconfig import Impersonation, load_kubeconfig
 from ko_tui.backend.access.source import Source
 
 
-class Session(Cluster):
-    """An open cluster that owns the other clusters of its options: that of ``continue_in``, and earlier snapshots."""
-
-    other: Session | None = None  # the cluster behind a transit switch (--continue-in)
-
-    def close(self) -> None:
-        """End what still runs in pods, and the connections to the API servers."""
-        super().close()
-        for other in filter(None, (self.other, *self.earlier_snapshots)):
-            other.close()
-
-
-def open_session(options: SessionOptions) -> Session:
+def open_session(options: SessionOptions) -> Cluster:
     """Open a live or saved cluster with the guard and the audit log that the options select.
 
     Raises UsageError for a bad kubeconfig, context or file; the network is not used yet.
@@ -79,14 +67,14 @@ def _options_of_other(options: SessionOptions) -> SessionOptions:
     )
 
 
-def _open_one(options: SessionOptions) -> Session:
+def _open_one(options: SessionOptions) -> Cluster:
     if options.snapshot or options.demo:
         from ko_tui.backend.access.snapshot.source import (
             demo_path,
             open_snapshot,
         )  # a live cluster does without it
 
-        return Session(open_snapshot(options.snapshot or demo_path()), options)
+        return Cluster(open_snapshot(options.snapshot or demo_path()), options)
     source = _open_context(options, options.context)
     if central := options.central_context or _configured_central(source.info.label, options.config):
         options = replace(options, central_context=central)
@@ -95,7 +83,7 @@ def _open_one(options: SessionOptions) -> Session:
         source = cast(
             "Source", RemoteCentralSource(source, _open_context(options, central), options.central_namespace)
         )
-    return Session(source, options, audit=AuditLog(source.info))
+    return Cluster(source, options, audit=AuditLog(source.info))
 
 
 def _open_context(options: SessionOptions, context: str) -> Source:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session, read_only_view
+from ko_tui.backend.access.session import open_session, read_only_view
 from ko_tui.backend.access.source import Cancel
 
 GRACE_SECONDS = 5.0  # for a cancelled query to end, before connections to a silent API server are closed
@@ -26,7 +26,7 @@ class SharedSession:
     def __init__(self, options: SessionOptions) -> None:
         self.options = replace(options, mode="read-only") if options.mode == "allow-write" else options
         self._lock = threading.Lock()
-        self._session: Session | None = None
+        self._session: Cluster | None = None
 
     @contextmanager
     def for_call(self, cancel: Cancel) -> Iterator[Cluster]:
@@ -55,14 +55,14 @@ class SharedSession:
         if session is not None:
             session.close()
 
-    def _open(self) -> Session:
+    def _open(self) -> Cluster:
         with self._lock:
             if self._session is None:
                 self._session = open_session(self.options)
                 self._session.source.keep_current()
             return self._session
 
-    def _close_if_silent(self, session: Session) -> None:
+    def _close_if_silent(self, session: Cluster) -> None:
         """End the requests of a cancelled query that do not take its ``cancel``."""
         if session is self._session and session.source.silent_for:
             self.close()

@@ -31,8 +31,8 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.capture.decode import EndpointPacket
     from ko_tui.screens.endpoint_matcher import EndpointMatcher
@@ -197,7 +197,7 @@ class CaptureScreen(FormScreen):
         self.view.show_text("")
         self.view.focus()
 
-        def run(session: Session, cancel: Cancel) -> list[str]:
+        def run(session: Cluster, cancel: Cancel) -> list[str]:
             if file:
                 check_free(Path(file), advice=tr("Choose another name."))
             endpoints = tuple(find_endpoint(session, name, session.default_namespace) for name in names)

@@ -27,7 +27,7 @@ from ko_tui.screens.text import line_count_text
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
 
 WATCH_SECONDS = 5.0
@@ -109,7 +109,7 @@ class ToolRunner:
         )
 
     def _execute(
-        self, argv: list[str], session: Session, cancel: Cancel, *, watch: bool, confirmed: bool
+        self, argv: list[str], session: Cluster, cancel: Cancel, *, watch: bool, confirmed: bool
     ) -> CommandRun | ToolCall:
         """Run a command in a thread. One that changes the cluster is returned for confirmation instead."""
         call = prepare_call(argv, session.options.mode)

@@ -26,7 +26,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
 
 SIGN = "> "
@@ -191,6 +191,6 @@ class ConsoleScreen(BaseScreen):
         return self._runner.raw_output(), "plain"
 
 
-def _list_bridges(node: str, session: Session, cancel: Cancel) -> list[str]:
+def _list_bridges(node: str, session: Cluster, cancel: Cancel) -> list[str]:
     run = run_tool(session, prepare_call(["vsctl", node, "list-br"]), cancel=cancel)
     return run.stdout.split() if run.exit_code == 0 else []

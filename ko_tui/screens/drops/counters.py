@@ -35,7 +35,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.render.lines import Line
@@ -121,7 +121,7 @@ class DropsScreen(RuleScreen[RuleDrops]):
         self._show_rows()
         super().apply_args(given.rest)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> DropReport:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> DropReport:
         if fresh or self.drops is None:
             return read_drop_counters(session, self.drops, cancel=cancel)
         with background_work():

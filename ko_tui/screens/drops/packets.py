@@ -25,7 +25,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.drops.details import DropDetails
     from ko_tui.backend.commands.operations.temporary.drop_sampling import SamplingPlan
@@ -77,7 +77,7 @@ class PacketsScreen(RuleScreen[DroppedPacket]):
         self.run_task("packets", sample, self._finished, label=tr("receiving"), cleans_up=True)
         self.set_interval(FLUSH_SECONDS, self._flush)
 
-    def _sample(self, plan: SamplingPlan, session: Session, cancel: Cancel) -> SamplingSummary:
+    def _sample(self, plan: SamplingPlan, session: Cluster, cancel: Cancel) -> SamplingSummary:
         def set_lost(count: int) -> None:
             self._lost = count
 

@@ -10,10 +10,10 @@ from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.ovn.object_ref import ObjectRef
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
 
 
-def datapath_object(session: Session, name: str) -> ObjectRef | None:
+def datapath_object(session: Cluster, name: str) -> ObjectRef | None:
     """Return the Subnet or Vpc of a logical switch or router, else its northbound row; None if it is not found."""
     datapath = next((datapath for datapath in datapaths(session).value if datapath.name == name), None)
     if datapath is None:
@@ -23,7 +23,7 @@ def datapath_object(session: Session, name: str) -> ObjectRef | None:
     return ObjectRef(kind, owner) if owner else ObjectRef(table, name, name)
 
 
-def sbctl_command(session: Session | None, *args: str) -> list[str]:
+def sbctl_command(session: Cluster | None, *args: str) -> list[str]:
     """Return the shell command that runs ovn-sbctl on the leader. For a snapshot, a comment comes first."""
     argv = ("ovn-sbctl", *args)
     if session is None:

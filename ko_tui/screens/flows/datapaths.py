@@ -25,7 +25,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.cache import Cached
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
@@ -107,7 +107,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
             return "" if total is None else f"{total:,}"
         return f"{matching:,}" if total is None else tr("{count:,} of {total:,}", count=matching, total=total)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Cached[list[DatapathInfo]]:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Cached[list[DatapathInfo]]:
         return datapaths(session, refresh=fresh)
 
     def show_result(self, result: Cached[list[DatapathInfo]]) -> None:
@@ -178,7 +178,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
     def _search_flows(self, text: str, *, pause: float = 0) -> None:
         datapaths = self.table.rows
 
-        def search(session: Session, cancel: Cancel) -> dict[str, int]:
+        def search(session: Cluster, cancel: Cancel) -> dict[str, int]:
             return {} if cancel.wait(pause) else self._search.count_matching(session, text, datapaths, cancel)
 
         self.run_task("find", search, partial(self._show_matching, text), label=tr("searching all flows"))
@@ -216,6 +216,6 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         return [*listing, *sbctl_command(self.session, "count-flows")[-1:]]
 
 
-def _has_all_flows(session: Session) -> bool:
+def _has_all_flows(session: Cluster) -> bool:
     """Return whether all flows can be searched without a request."""
     return not session.live or session.cache.recent(("flows", ""), MAX_CACHE_AGE) is not None

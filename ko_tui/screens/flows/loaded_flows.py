@@ -16,7 +16,7 @@ from ko_tui.render.trace.rail import table_name
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.cache import Cached
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.output.lflow_list import FlowStore
 
@@ -33,7 +33,7 @@ class LoadedFlows(NamedTuple):
 
 
 def load_flows(
-    session: Session, flows: Cached[FlowStore], datapath: DatapathInfo, traced: TracedFlows, cancel: Cancel
+    session: Cluster, flows: Cached[FlowStore], datapath: DatapathInfo, traced: TracedFlows, cancel: Cancel
 ) -> LoadedFlows:
     """Return the rules of a datapath among ``flows``. Raises ClusterError."""
     stages = flows.value.stages(datapath.uuid) or flows.value.stages(datapath.name)

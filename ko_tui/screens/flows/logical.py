@@ -27,7 +27,7 @@ from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.ovn.output.lflow_list import Flow
@@ -108,7 +108,7 @@ class FlowsScreen(BrowserScreen[Twins]):
             return [*super().facts(), (tr("descriptions not searched"), "dim")]
         return super().facts()
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedFlows:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> LoadedFlows:
         if self.is_jump and not fresh:
             return self.loaded
         flows = logical_flows(session, self.datapath.name, refresh=fresh, cancel=cancel)
@@ -282,7 +282,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         rule = self.browser.rules.current
         flow = flows_of(rule)[0] if self.in_rules and rule else None
 
-        def find(session: Session) -> ObjectRef | None:
+        def find(session: Cluster) -> ObjectRef | None:
             owner = find_owners(session, [flow.uuid]).of(flow) if flow is not None and flow.uuid else None
             return owner or datapath_object(session, self.datapath.name)
 
@@ -349,7 +349,7 @@ def _stage_of_policies(stages: Sequence[str]) -> str:
     return next((stage for stage in reversed(stages) if holds_acls(stage) or stage == "lr_in_policy"), "")
 
 
-def _find_subjects(text: str, pause: float, session: Session, cancel: Cancel) -> Subjects:
+def _find_subjects(text: str, pause: float, session: Cluster, cancel: Cancel) -> Subjects:
     return Subjects() if cancel.wait(pause) else find_subjects(session, text)
 
 

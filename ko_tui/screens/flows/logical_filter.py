@@ -18,7 +18,7 @@ from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.cache import Cached
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.flows.logical import DatapathInfo
     from ko_tui.ovn.output.lflow_list import FlowStore
@@ -99,7 +99,7 @@ class FlowSearch:
         self._loaded: dict[str, LoadedFlows] = {}  # by the UUID of a datapath
 
     def count_matching(
-        self, session: Session, text: str, datapaths: Sequence[DatapathInfo], cancel: Cancel
+        self, session: Cluster, text: str, datapaths: Sequence[DatapathInfo], cancel: Cancel
     ) -> dict[str, int]:
         """Return the number of matching flows by the UUID of each datapath that has any. This reads all flows."""
         names = find_subjects(session, text).names
@@ -120,7 +120,7 @@ class FlowSearch:
         return counts
 
     def _row_texts(
-        self, session: Session, flows: Cached[FlowStore], datapath: DatapathInfo, cancel: Cancel
+        self, session: Cluster, flows: Cached[FlowStore], datapath: DatapathInfo, cancel: Cancel
     ) -> Mapping[bytes, str]:
         loaded = self._loaded.get(datapath.uuid)
         if loaded is None or loaded.taken_at != flows.taken_at:

@@ -18,9 +18,9 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
@@ -59,7 +59,7 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
         )
         yield ListPanel(table, title=tr("Nodes with OpenFlow flows"))
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Inventory:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Inventory:
         return session.inventory(refresh=fresh, cancel=cancel)
 
     def show_result(self, result: Inventory) -> None:

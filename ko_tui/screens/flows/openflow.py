@@ -25,8 +25,8 @@ from ko_tui.widgets.commands import Command, logs_command
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
@@ -88,7 +88,7 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         seconds = self.ko.settings.openflow_seconds
         return max(MIN_REFRESH_SECONDS, seconds) if seconds else 0
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedDump:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> LoadedDump:
         previous = self.dump
         dump = dump_flows(session, self.node, cancel=cancel)
         endpoints: Sequence[Endpoint] = ()

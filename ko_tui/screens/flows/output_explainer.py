@@ -14,12 +14,12 @@ from ko_tui.render.explain.terms import term_lines
 from ko_tui.render.lines import Line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.ovn.object_ref import ObjectRef
 
 
 def explain_output(
-    session: Session, text: str, width: int, command: str = ""
+    session: Cluster, text: str, width: int, command: str = ""
 ) -> tuple[list[Line], Mapping[str, ObjectRef]]:
     """Return the explanation of the output of ``command``, and the objects that it mentions, by token.
 
@@ -29,6 +29,6 @@ def explain_output(
     return explanation_lines(result, width), result.objects
 
 
-def explain_term_in(session: Session | None, term: str) -> list[Line]:
+def explain_term_in(session: Cluster | None, term: str) -> list[Line]:
     """Return the meanings of a term in the release of a cluster; without one, in the default release."""
     return term_lines(explain_term(term, ovn_version(session) if session else DEFAULT))

@@ -29,7 +29,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.database_log.log import DatabaseLog
     from ko_tui.backend.paths.reach.comparison import NetworkComparison
@@ -132,7 +132,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         else:
             await super().action_back()
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedChanges:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> LoadedChanges:
         changes, log = changes_since(
             session, self.since, self.subject, everything=self.shows_pods, cancel=cancel
         )

@@ -28,7 +28,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.request import TraceRequest
 
@@ -66,7 +66,7 @@ class HistoryScreen(DetailsScreen[StateChange]):
     def hints(self) -> Sequence[tuple[str, str]]:
         return super().hints() or (("left", tr("earlier")), ("right", tr("later")))
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[ConnectionHistory, float]:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> tuple[ConnectionHistory, float]:
         return connection_history(session, self.request, cancel=cancel), cluster_now(session)
 
     def show_result(self, result: tuple[ConnectionHistory, float]) -> None:

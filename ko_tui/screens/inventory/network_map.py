@@ -25,7 +25,7 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
@@ -138,7 +138,7 @@ class MapScreen(BaseScreen):
     def map(self) -> MapView:
         return self.query_one(MapView)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[MapEntry]:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[MapEntry]:
         return network_map(session, cancel=cancel)
 
     def show_result(self, result: list[MapEntry]) -> None:

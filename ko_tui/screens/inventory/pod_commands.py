@@ -12,8 +12,8 @@ from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import TableScreen
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
 
 
@@ -54,7 +54,7 @@ class EndpointCommands:
         if endpoint is None:
             return
 
-        def find_port(session: Session, _cancel: Cancel) -> str:
+        def find_port(session: Cluster, _cancel: Cancel) -> str:
             from ko_tui.screens.inventory.pod_queries import default_port  # loads the backend
 
             return default_port(endpoint, session)

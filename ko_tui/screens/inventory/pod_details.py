@@ -17,8 +17,8 @@ from ko_tui.screens.worker import WorkerScreen
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.finding import Finding
 
@@ -117,7 +117,7 @@ def sections_of(endpoint: Endpoint) -> list[str]:
     return [section for section in SECTIONS if section in sections]
 
 
-def _read_section(section: str, endpoint: Endpoint, session: Session, _cancel: Cancel) -> Sequence[Line]:
+def _read_section(section: str, endpoint: Endpoint, session: Cluster, _cancel: Cancel) -> Sequence[Line]:
     from ko_tui.screens.inventory.pod_queries import read_section  # loads the backend
 
     return read_section(section, endpoint, session)

@@ -15,8 +15,8 @@ from ko_tui.util.filters import REGEX_SIGN, read_filter
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.finding import Finding
     from ko_tui.screens.inventory.pod_queries import ClosestRows
@@ -134,7 +134,7 @@ class PodTableFilter:
         if not selector:
             return
 
-        def select(session: Session, cancel: Cancel) -> frozenset[str]:
+        def select(session: Cluster, cancel: Cancel) -> frozenset[str]:
             from ko_tui.screens.inventory.pod_queries import select_uids  # loads the backend
 
             return select_uids(selector, session, cancel)
@@ -155,7 +155,7 @@ class PodTableFilter:
         row_texts = self._screen.table.haystack()
         rows = list(self._screen.table.rows)
 
-        def find(session: Session, cancel: Cancel) -> ClosestRows:
+        def find(session: Cluster, cancel: Cancel) -> ClosestRows:
             from ko_tui.screens.inventory.pod_queries import find_closest_rows  # loads the backend
 
             return find_closest_rows(row_texts, rows, text, session, cancel)

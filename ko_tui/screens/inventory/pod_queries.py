@@ -33,8 +33,8 @@ from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.session import Session
 
 UNFOLDED_WIDTH = 1000  # the pane folds its lines itself
 MIN_SIMILARITY = 62  # of 100, for a row to be offered as the closest match
@@ -55,7 +55,7 @@ class ClosestRows(NamedTuple):
 
 
 def find_closest_rows(
-    row_texts: Sequence[str], rows: Sequence[Endpoint], text: str, session: Session, cancel: Cancel
+    row_texts: Sequence[str], rows: Sequence[Endpoint], text: str, session: Cluster, cancel: Cancel
 ) -> ClosestRows:
     """Return the rows of the object with this name, address or id; else the rows that are most similar to ``text``.
 
@@ -78,7 +78,7 @@ def find_closest_rows(
 
 
 def _rows_of_owner(
-    rows: Sequence[Endpoint], text: str, session: Session, cancel: Cancel
+    rows: Sequence[Endpoint], text: str, session: Cluster, cancel: Cancel
 ) -> ClosestRows | None:
     """Return the rows of the object that has this name or address; None if the text identifies neither."""
     result = whois(session, text, cancel=cancel)
@@ -109,7 +109,7 @@ def _similar_rows(row_texts: Sequence[str], text: str) -> list[int]:
     return [index for _, _, index in matches]
 
 
-def select_uids(selector: str, session: Session, cancel: Cancel) -> frozenset[str]:
+def select_uids(selector: str, session: Cluster, cancel: Cancel) -> frozenset[str]:
     """Return the UIDs of the pods, nodes and Services that match a label selector."""
     cancel.wait(TYPING_PAUSE)  # the selector may still be being typed
     listings = (
@@ -118,39 +118,39 @@ def select_uids(selector: str, session: Session, cancel: Cancel) -> frozenset[st
     return frozenset(item.metadata.uid for listing in listings for item in listing.items)
 
 
-def default_port(endpoint: Endpoint, session: Session) -> str:
+def default_port(endpoint: Endpoint, session: Cluster) -> str:
     """Return "PROTOCOL PORT" for the first port that an endpoint serves or a policy allows; "" for none."""
     port = first_port(endpoint, {}) or first_port(endpoint, allowed_ports(session))
     return " ".join(map(str, port or ()))
 
 
-def read_section(section: str, endpoint: Endpoint, session: Session) -> Sequence[Line]:
+def read_section(section: str, endpoint: Endpoint, session: Cluster) -> Sequence[Line]:
     """Return a section of ``pod_details.SECTIONS`` for an endpoint. Raises KoError if it cannot be read."""
     return _SECTION_READERS[section](session, endpoint)
 
 
-def _network(session: Session, endpoint: Endpoint) -> Sequence[Line]:
+def _network(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     checks = pod_network(session, endpoint).checks
     return report_lines(checks, UNFOLDED_WIDTH, show_passed=True, in_order=True)
 
 
-def _backends(session: Session, endpoint: Endpoint) -> Sequence[Line]:
+def _backends(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     return related_lines(backends_of(session, endpoint), tr("No backends: connections are refused."))
 
 
-def _services(session: Session, endpoint: Endpoint) -> Sequence[Line]:
+def _services(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     return related_lines(services_of(session, endpoint), tr("No Service selects it."))
 
 
-def _policies(session: Session, endpoint: Endpoint) -> Sequence[Line]:
+def _policies(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     return related_lines(policies_of(session, endpoint), tr("No policy selects it."))
 
 
-def _interface(session: Session, endpoint: Endpoint) -> Sequence[Line]:
+def _interface(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     return interface_lines(interface_of(session, endpoint), endpoint.node)
 
 
-def _annotations(session: Session, endpoint: Endpoint) -> Sequence[Line]:
+def _annotations(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     if endpoint.kind == "node":
         manifest = session.source.get(NODES, "", endpoint.name)
     else:
@@ -158,14 +158,14 @@ def _annotations(session: Session, endpoint: Endpoint) -> Sequence[Line]:
     return annotation_lines(describe_annotations(manifest.annotations, endpoint.provider))
 
 
-def _switch_port(session: Session, endpoint: Endpoint) -> Sequence[Line]:
+def _switch_port(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     rows = session.rows("nb", "Logical_Switch_Port", where=(f'name="{endpoint.lsp}"',))
     if not rows.value:
         return [[(tr("Not in the NB database: Kube-OVN has not created the port."), "bad")]]
     return row_lines(_age_title(rows.taken_at), rows.value[0])
 
 
-def _port_binding(session: Session, endpoint: Endpoint) -> Sequence[Line]:
+def _port_binding(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     rows = session.rows("sb", "Port_Binding", where=(f'logical_port="{endpoint.lsp}"',))
     if not rows.value:
         return [[(tr("Not in the SB database: ovn-northd has not created the port."), "bad")]]
@@ -184,7 +184,7 @@ def _age_title(taken_at: float) -> str:
     return "" if age == age_text(taken_at, taken_at) else age
 
 
-_SECTION_READERS: dict[str, Callable[[Session, Endpoint], Sequence[Line]]] = {
+_SECTION_READERS: dict[str, Callable[[Cluster, Endpoint], Sequence[Line]]] = {
     "detail-network": _network,
     "detail-backends": _backends,
     "detail-services": _services,

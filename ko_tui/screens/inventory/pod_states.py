@@ -17,7 +17,7 @@ from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
     from ko_tui.backend.model.finding import Finding
@@ -69,7 +69,7 @@ class StateReader:
         if self.network_facts is not None:
             self.network_facts.visible = keys
 
-    def _read_in_thread(self, part: str, session: Session, cancel: Cancel) -> None:
+    def _read_in_thread(self, part: str, session: Cluster, cancel: Cancel) -> None:
         from ko_tui.backend.commands.inventory import (  # the first paint must not wait for the backend
             network_facts,
             port_states,

@@ -31,9 +31,9 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.finding import Finding
     from ko_tui.screens.links import ObjectLookup
@@ -144,7 +144,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def on_unmount(self) -> None:
         self.updates.stop()
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> PodListing:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> PodListing:
         from ko_tui.backend.access.cluster.inventory import describe_incomplete  # after the first paint
 
         is_first = self.inventory is None

@@ -20,7 +20,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
@@ -55,7 +55,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
             self.heading,
         )
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Owner]:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Owner]:
         return [owner for owner in read_index(session, cancel=cancel).owners if owner.ref.kind in self.kinds]
 
     def show_result(self, result: list[Owner]) -> None:

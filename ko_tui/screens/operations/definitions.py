@@ -39,7 +39,7 @@ from ko_tui.render.snapshot import failure_texts
 from ko_tui.util.files import check_free
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
 
 ArgumentKind = Literal["", "node", "subnet", "targets", "file", "member", "image"]
@@ -48,7 +48,7 @@ ArgumentKind = Literal["", "node", "subnet", "targets", "file", "member", "image
 class OperationRun(Struct, frozen=True):
     """What a running operation gets: its argument, and the callbacks for finished checks and progress texts."""
 
-    session: Session
+    session: Cluster
     cancel: Cancel
     argument: str
     on_checks: Callable[[list[Finding]], None]
@@ -76,7 +76,7 @@ class Operation(Struct, frozen=True):
     name: str
     summary: str
     run: OperationFunction | None = None
-    propose: Callable[[Session, str], ProposedChange] | None = None
+    propose: Callable[[Cluster, str], ProposedChange] | None = None
     needs: ArgumentKind = ""
     hint: str = ""
     default: str = ""  # the proposed argument
@@ -127,7 +127,7 @@ def _backup(database: Literal["nb", "sb"], run: OperationRun) -> str:
     return f"{saved.path.absolute()}: {saved.size:,} bytes, {rows:,} rows, verified; sha256 {saved.sha256}{caveat}"
 
 
-def _reload(_session: Session, _argument: str) -> ProposedChange:
+def _reload(_session: Cluster, _argument: str) -> ProposedChange:
     def change(run: OperationRun) -> str:
         steps = reload(run.session, on_text=run.on_text, cancel=run.cancel)
         return "\n".join(f"{step.state:<12} {step.component} {step.detail}".rstrip() for step in steps)
@@ -135,7 +135,7 @@ def _reload(_session: Session, _argument: str) -> ProposedChange:
     return ProposedChange(describe_reload(), "kube-ovn", change)
 
 
-def _kick(database: Literal["nb", "sb"], session: Session, server_id: str) -> ProposedChange:
+def _kick(database: Literal["nb", "sb"], session: Cluster, server_id: str) -> ProposedChange:
     plan = plan_kick(session, database, server_id)
 
     def change(run: OperationRun) -> str:
@@ -153,7 +153,7 @@ def _kick(database: Literal["nb", "sb"], session: Session, server_id: str) -> Pr
     return ProposedChange(plan.effect, plan.nick, change)
 
 
-def _restore(session: Session, file_name: str, *, undo: bool = False) -> ProposedChange:
+def _restore(session: Cluster, file_name: str, *, undo: bool = False) -> ProposedChange:
     """Propose a new restore; if one is in progress, to resume or undo it."""
     if undo or is_in_progress(session):
         plan = resume_plan(session, undo=undo)
@@ -166,7 +166,7 @@ def _restore(session: Session, file_name: str, *, undo: bool = False) -> Propose
     )
 
 
-def _perf(session: Session, image: str, *, kill_leaders: bool = False) -> ProposedChange:
+def _perf(session: Cluster, image: str, *, kill_leaders: bool = False) -> ProposedChange:
     """Propose a measurement. With ``kill_leaders`` only the recovery is timed."""
     parts = () if kill_leaders else tuple(PARTS)
     plan = plan_perf(session, image=image, parts=parts, kill_leaders=kill_leaders)
@@ -181,7 +181,7 @@ def _perf(session: Session, image: str, *, kill_leaders: bool = False) -> Propos
     return ProposedChange(plan.effect, plan.target, change)
 
 
-def _probe(session: Session, name: str, *, scope: DiagnoseScope = "all") -> ProposedChange:
+def _probe(session: Cluster, name: str, *, scope: DiagnoseScope = "all") -> ProposedChange:
     """Propose a diagnosis that creates temporary objects in the cluster."""
     plan = plan_probe(session, scope, name)
 
@@ -193,7 +193,7 @@ def _probe(session: Session, name: str, *, scope: DiagnoseScope = "all") -> Prop
     return ProposedChange(plan.effect, plan.target, change)
 
 
-def _cleanup(session: Session, _argument: str) -> ProposedChange:
+def _cleanup(session: Cluster, _argument: str) -> ProposedChange:
     """Propose to delete temporary objects. Raises UsageError if there are none that can be deleted."""
     leftovers = find_leftovers(session)
     if not leftovers:

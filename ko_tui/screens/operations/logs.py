@@ -23,7 +23,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel, PodRef
     from ko_tui.ovn.explain.logs import LogMessage
 
@@ -73,7 +73,7 @@ class NodeLogsScreen(TextScreen):
         """Return an interval for one request to each pod, or a shorter one if lines would be missed."""
         return min(IDLE_SECONDS_PER_POD * len(self._pods), self._half_tail_seconds)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> dict[str, list[LogLine]]:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> dict[str, list[LogLine]]:
         with background_work():
             self._pods = daemon_pods(session, self.node)
             return read_daemon_logs(session, self.node)

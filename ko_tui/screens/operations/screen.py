@@ -39,7 +39,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.finding import Finding, Report
 
@@ -224,7 +224,7 @@ class OperationsScreen(TableScreen[Operation]):
         self.texts = []
         self._draw()
 
-        def work(session: Session, cancel: Cancel) -> Report | str:
+        def work(session: Cluster, cancel: Cancel) -> Report | str:
             report = partial(self.report_progress, cancel)
             return run(OperationRun(session, cancel, argument, report, report))
 

@@ -47,7 +47,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.reach.result import Reach
     from ko_tui.screens.links import ObjectLookup
@@ -123,7 +123,7 @@ class GridScreen(BaseScreen):
         self.taken_at = 0.0
         super().load(fresh=fresh)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> None:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> None:
         # As on the command line, -n is the namespace of the sources if --from is given, else of the Services.
         namespace = self.given.value("-n")
         is_source = pod_filter(session, self.sources, namespace if self.sources else "")

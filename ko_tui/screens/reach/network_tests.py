@@ -24,7 +24,7 @@ from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.reach.connectivity import CheckedPath, ConnectivityResult
     from ko_tui.screens.links import ObjectLookup
@@ -88,7 +88,7 @@ class NetworkTestsScreen(TableScreen[TestedPath]):
     def crumbs(self) -> Sequence[str]:
         return (tr("tests of {file}", file=self.ko.settings.network_tests),)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[ConnectivityResult]:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[ConnectivityResult]:
         return watched_results(session, self.ko.settings.network_tests, cancel=cancel)
 
     def show_result(self, result: list[ConnectivityResult]) -> None:

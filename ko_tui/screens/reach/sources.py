@@ -27,7 +27,7 @@ from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.reach.result import Reach
     from ko_tui.backend.paths.trace.request import TraceRequest
@@ -97,7 +97,7 @@ class ReachScreen(TableScreen[list[Reach]]):
             self._origin = ""
             super().load(fresh=fresh)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Reach]:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Reach]:
         is_source = pod_filter(session, self.given.value("--from"), "")
         self._node_limit = nodes = NodeLimit(session)
         with step(N_("{done:,} of {count:,} traced")) as counter:

@@ -26,7 +26,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
     from ko_tui.backend.model.finding import Finding
@@ -93,7 +93,7 @@ class StatusScreen(OverviewScreen):
         self._changes_read_at = now()
         self.run_task("changes", _read_changes, self._show_changes)
 
-    def _run_tests(self, session: Session, cancel: Cancel) -> Finding:
+    def _run_tests(self, session: Cluster, cancel: Cancel) -> Finding:
         # The first paint must not wait for the backend. The same applies to the other imports in functions.
         from ko_tui.backend.paths.reach.connectivity import watched_results
         from ko_tui.render.status.problems import network_tests_error, network_tests_finding
@@ -212,7 +212,7 @@ def _differences(overview: Overview) -> set[Hashable]:
     return {difference.identity for difference in health.differences} if health else set()
 
 
-def _read_changes(session: Session, cancel: Cancel) -> RecentChanges | None:
+def _read_changes(session: Cluster, cancel: Cancel) -> RecentChanges | None:
     """Return the recent changes in the northbound log; None if it is large or cannot be read."""
     from ko_tui.backend.commands.status.overview import read_changes
 

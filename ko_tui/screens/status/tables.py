@@ -18,7 +18,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.status.model import Health
     from ko_tui.backend.commands.status.overview import Overview
@@ -41,7 +41,7 @@ class OverviewScreen(BaseScreen):
         """The last result; None before the first, and for an earlier time."""
         return self.overview.health if self.overview is not None else None
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Overview:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Overview:
         from ko_tui.backend.commands.status.overview import read_overview  # after the first paint
 
         return read_overview(session, cancel)
@@ -52,7 +52,7 @@ class OverviewScreen(BaseScreen):
         The first time, the screen is given a moment to be drawn and used.
         """
 
-        def trace(session: Session, cancel: Cancel) -> Session:
+        def trace(session: Cluster, cancel: Cancel) -> Cluster:
             from ko_tui.backend.commands.status.overview import trace_overview
 
             with short_switch_interval():
@@ -60,7 +60,7 @@ class OverviewScreen(BaseScreen):
                     trace_overview(session, self.overview, cancel)
             return session
 
-        def show(session: Session) -> None:
+        def show(session: Cluster) -> None:
             from ko_tui.backend.commands.status.overview import with_last_connections
 
             if self.overview is not None and session is self.session:

@@ -37,8 +37,8 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.model import TraceResult
     from ko_tui.screens.endpoint_matcher import EndpointMatcher
@@ -338,7 +338,7 @@ class BuilderScreen(FormScreen):
         self.cancel_task("plan")
         self.notices.clear()
 
-        def trace(session: Session, cancel: Cancel) -> TraceResult:
+        def trace(session: Cluster, cancel: Cancel) -> TraceResult:
             return trace_whole_path(
                 session, session.other, plan or prepare_trace(session, request, cancel=cancel), cancel=cancel
             )

@@ -22,7 +22,7 @@ from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.screens.trace.verdict import VerdictScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.what_if.repairs import FixResult
     from ko_tui.backend.paths.trace.model import TraceResult
@@ -61,7 +61,7 @@ class PacketCommands:
         """Show the repairs for this connection, each tried on a copy of the databases."""
         request = self._screen.result.plan.request
 
-        def find_repairs(session: Session, cancel: Cancel) -> FixResult:
+        def find_repairs(session: Cluster, cancel: Cancel) -> FixResult:
             from ko_tui.screens.what_if import load_repairs  # large, and most traces do not need it
 
             return load_repairs(request, session, cancel)
@@ -132,7 +132,7 @@ class PacketCommands:
             self._compare_with_previous()
             return
 
-        def trace_other(session: Session, cancel: Cancel) -> TraceResult:
+        def trace_other(session: Cluster, cancel: Cancel) -> TraceResult:
             return trace_request(session, parse_other(args, result.plan.request), cancel=cancel)
 
         self._screen.run_task(

@@ -21,7 +21,7 @@ from ko_tui.render.trace.preview import preview_lines
 if TYPE_CHECKING:
     from textual.timer import Timer
 
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
     from ko_tui.backend.paths.trace.request import TraceRequest
@@ -124,7 +124,7 @@ class Previewer:
 
 @background_work()
 def _make_preview(
-    request: TraceRequest, previous: Preview | None, session: Session, cancel: Cancel
+    request: TraceRequest, previous: Preview | None, session: Cluster, cancel: Cancel
 ) -> Preview:
     if previous is None:
         plan = preview_plan(session, request)
@@ -135,7 +135,7 @@ def _make_preview(
     return Preview(plan, backends, None if cancel.cancelled else _trace(session, plan, cancel))
 
 
-def _trace(session: Session, plan: TracePlan, cancel: Cancel) -> TraceResult | None:
+def _trace(session: Cluster, plan: TracePlan, cancel: Cancel) -> TraceResult | None:
     """Return the full trace with its reply for a snapshot; for a live cluster, what the flows alone decide."""
     if session.live:
         return trace_by_flows(session, plan)

@@ -37,7 +37,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.trace_view import TraceView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.model import ServiceEndpoint, TraceResult
     from ko_tui.ovn.object_ref import ObjectRef
@@ -158,7 +158,7 @@ class TraceScreen(VerdictScreen):
         """Find the objects behind the flows, once the trace is on the screen."""
         result = self.result
 
-        def find(session: Session, _cancel: Cancel) -> list[dict[str, ObjectRef]]:
+        def find(session: Cluster, _cancel: Cancel) -> list[dict[str, ObjectRef]]:
             return [
                 flow_objects(
                     cluster_of(session, part),
@@ -212,7 +212,7 @@ class TraceScreen(VerdictScreen):
         position = choices.index(current) + event.step if current in choices else 0
         self._pending_endpoint = endpoint = choices[position % len(choices)]
 
-        def trace(session: Session, cancel: Cancel) -> TraceResult:
+        def trace(session: Cluster, cancel: Cancel) -> TraceResult:
             return with_endpoint(session, result, endpoint.address, cancel=cancel)
 
         self.run_task("trace", trace, self._replace_result, label=tr("tracing"))
@@ -231,7 +231,7 @@ class TraceScreen(VerdictScreen):
             return
         request = self.result.plan.request
 
-        def trace(session: Session, cancel: Cancel) -> TraceResult:
+        def trace(session: Cluster, cancel: Cancel) -> TraceResult:
             session.cache.renew()
             return trace_request(session, request, cancel=cancel)
 
@@ -253,7 +253,7 @@ class TraceScreen(VerdictScreen):
         deciding_object = self.current_object()
         stage = result.whole.stages[number].stage.name
 
-        def compare(session: Session, cancel: Cancel) -> list[Line]:
+        def compare(session: Cluster, cancel: Cancel) -> list[Line]:
             is_in_second_cluster = number >= len(result.explained.stages)
             part = result.parts[1 if is_in_second_cluster else 0]
             with replay_trace(cluster_of(session, part), part, cancel=cancel) as replay:

@@ -29,7 +29,7 @@ from ko_tui.util.escaping import visible
 from ko_tui.widgets.content import FoldedText
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.model import TraceResult
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
@@ -79,7 +79,7 @@ class VerdictScreen(BaseScreen):
                 remember_trace(self, result.plan.request, N_("reply lost"))
             self.show_verdict()
 
-        def check(session: Session, cancel: Cancel) -> TraceResult:
+        def check(session: Cluster, cancel: Cancel) -> TraceResult:
             checked = with_return_path(session, result, cancel=cancel)
             return with_name_lookup(session, checked, cancel, Frontend())
 
@@ -135,7 +135,7 @@ class VerdictScreen(BaseScreen):
         return "\n".join(part.explained.trace.text for part in self.result.parts), "trace"
 
 
-def _closest_miss(result: TraceResult, session: Session, cancel: Cancel) -> str:
+def _closest_miss(result: TraceResult, session: Cluster, cancel: Cancel) -> str:
     """Return a sentence on why the deciding stage dropped the packet; "" if the southbound data is not cached."""
     outcome = main_outcome(result.explained.trace)
     if outcome is None or outcome.stage is None or not southbound_is_cached(session):

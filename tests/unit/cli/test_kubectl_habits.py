@@ -8,8 +8,9 @@ from contextlib import closing
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import UnknownNameError
 from ko_tui.backend.commands.inventory.pods import Pods
 from ko_tui.backend.commands.query import Frontend
@@ -25,7 +26,7 @@ from ko_tui.ovn.explain.symbolic_packet import apply_text, packet_from_flow
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
+def demo() -> Iterator[Cluster]:
     with closing(open_session(SessionOptions(demo=True))) as session:
         yield session
 
@@ -62,19 +63,19 @@ def test_a_path_that_ovn_does_not_decide_is_not_ok() -> None:
     assert {pod: state.severity for pod, state in states.items()} == {"a/b": "info"}
 
 
-def test_a_port_name_names_a_pod_but_not_a_destination(demo: Session) -> None:
+def test_a_port_name_names_a_pod_but_not_a_destination(demo: Cluster) -> None:
     assert find_subject(demo, "web-0.default", "default").key == "default/web-0"
     with pytest.raises(UnknownNameError, match="Did you mean default/web-0"):
         find_destination(demo, "web-0.default", "default")
 
 
-def test_two_wrong_names_are_corrected_at_once(demo: Session) -> None:
+def test_two_wrong_names_are_corrected_at_once(demo: Cluster) -> None:
     request = parse_line("server deploy/prod/api:80", namespace="prod")
     with pytest.raises(UnknownNameError, match=r"default/server.*prod/api-6b9f7"):
         with_chosen_pods(demo, request, Frontend())
 
 
-def test_a_selector_without_pods_is_not_an_error(demo: Session) -> None:
+def test_a_selector_without_pods_is_not_an_error(demo: Cluster) -> None:
     result = Pods(selector="app=nosuch").run(demo)
     assert (result.exit_status, result.pods) == (0, ())
 

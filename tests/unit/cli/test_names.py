@@ -7,8 +7,9 @@ from contextlib import closing
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import UnknownNameError
 from ko_tui.backend.commands.history.queries import Changes
 from ko_tui.backend.commands.inventory.pods import Pods
@@ -25,7 +26,7 @@ from ko_tui.errors import KoError
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
+def demo() -> Iterator[Cluster]:
     with closing(open_session(SessionOptions(demo=True))) as session:
         yield session
 
@@ -53,13 +54,13 @@ def demo() -> Iterator[Session]:
         ("node/kube-ovn-worker", "node//kube-ovn-worker", "icmp 0"),
     ],
 )
-def test_a_destination(demo: Session, typed: str, key: str, packet: str) -> None:
+def test_a_destination(demo: Cluster, typed: str, key: str, packet: str) -> None:
     request = parse_line(f"client {typed}")
     assert find_destination(demo, request.destination, "default").key == key
     assert f"{request.protocol} {request.dst_port}" == packet
 
 
-def test_a_deployment_is_found_by_the_owners_of_its_pods(demo: Session) -> None:
+def test_a_deployment_is_found_by_the_owners_of_its_pods(demo: Cluster) -> None:
     assert find_endpoint(demo, "deploy/ovn-central", "kube-system").workload == "ovn-central"
 
 
@@ -82,20 +83,20 @@ def test_a_deployment_is_found_by_the_owners_of_its_pods(demo: Session) -> None:
         ("pod/web", "default/web-0, default/web-1"),
     ],
 )
-def test_a_wrong_name_is_a_usage_error(demo: Session, typed: str, correction: str) -> None:
+def test_a_wrong_name_is_a_usage_error(demo: Cluster, typed: str, correction: str) -> None:
     with pytest.raises(KoError) as caught:
         find_destination(demo, typed, "default")
     assert caught.value.exit_code == 2
     assert correction in caught.value.next_step
 
 
-def test_a_deleted_pod_is_not_mistaken_for_another(demo: Session) -> None:
+def test_a_deleted_pod_is_not_mistaken_for_another(demo: Cluster) -> None:
     assert not is_abbreviation("db-1", "db-10")
     with pytest.raises(UnknownNameError):
         find_source(demo, "prod/api", "")  # a key, as read from a logical port
 
 
-def test_the_choice_among_replicas_is_reported(demo: Session) -> None:
+def test_the_choice_among_replicas_is_reported(demo: Cluster) -> None:
     notes: list[str] = []
     frontend = Frontend()
     frontend.note = notes.append
@@ -103,7 +104,7 @@ def test_the_choice_among_replicas_is_reported(demo: Session) -> None:
     assert notes[0].values["count"] == 2
 
 
-def test_labels_and_workloads_select_pods(demo: Session) -> None:
+def test_labels_and_workloads_select_pods(demo: Cluster) -> None:
     assert [row.name for row in Pods(selector="app=web,!tier").run(demo).pods] == ["client"]
     assert {row.name for row in Pods("sts/web").run(demo).pods} == {"web-0", "web-1"}
     result = ReachQuery(("prod/api:80",), selector="role=client").run(demo)
@@ -111,7 +112,7 @@ def test_labels_and_workloads_select_pods(demo: Session) -> None:
 
 
 @pytest.mark.parametrize("query", [Pods("nosuch"), Pods("web.0"), Pods("~("), Pods(selector="a b")])
-def test_an_empty_selection_is_not_healthy(demo: Session, query: Pods) -> None:
+def test_an_empty_selection_is_not_healthy(demo: Cluster, query: Pods) -> None:
     with pytest.raises(KoError) as caught:
         query.run(demo)
     assert caught.value.exit_code == 2
@@ -131,7 +132,7 @@ def test_an_empty_selection_is_not_healthy(demo: Session, query: Pods) -> None:
     ],
 )
 def test_why_takes_a_pod_an_address_or_a_connection(
-    demo: Session, line: str, result_type: str, ok: bool
+    demo: Cluster, line: str, result_type: str, ok: bool
 ) -> None:
     first, *rest = line.split()
     result = Why(first, tuple(rest)).run(demo)
@@ -139,12 +140,12 @@ def test_why_takes_a_pod_an_address_or_a_connection(
 
 
 @pytest.mark.parametrize("typed", ["http://kube-dns.kube-system.svc/", "kube-dns.kube-system:53"])
-def test_whois_takes_dns_names(demo: Session, typed: str) -> None:
+def test_whois_takes_dns_names(demo: Cluster, typed: str) -> None:
     assert {owner.key for owner in Whois(typed).run(demo).owners} == {"svc/kube-system/kube-dns"}
 
 
 @pytest.mark.parametrize("typed", ["svc/empty", "empty.default", "http://empty.default.svc.cluster.local"])
-def test_changes_takes_the_names_of_a_service(demo: Session, typed: str) -> None:
+def test_changes_takes_the_names_of_a_service(demo: Cluster, typed: str) -> None:
     assert Changes(typed).run(demo).ok is False
 
 
@@ -163,12 +164,12 @@ def test_an_address_of_two_vpcs_needs_a_namespace(options: str, status: int) -> 
     assert main(["--demo", "why", "10.16.0.11", *options.split()]) == status
 
 
-def test_a_field_selector_selects_pods(demo: Session) -> None:
+def test_a_field_selector_selects_pods(demo: Cluster) -> None:
     rows = Pods("~default/(client|web-0)", field_selector="spec.nodeName!=kube-ovn-worker2").run(demo).pods
     assert [row.name for row in rows] == ["client"]
 
 
-def test_a_reply_to_the_physical_network_is_not_a_duplicate_address(demo: Session) -> None:
+def test_a_reply_to_the_physical_network_is_not_a_duplicate_address(demo: Cluster) -> None:
     answer = Why("kube-ovn-worker", ("web-0:8080",)).run(demo).answer
     assert "to the physical network" in answer.why
 
@@ -181,14 +182,14 @@ def test_a_reply_to_the_physical_network_is_not_a_duplicate_address(demo: Sessio
         ("client web-1.web.default:8080", True),
     ],
 )
-def test_a_host_name_needs_dns(demo: Session, line: str, ok: bool) -> None:
+def test_a_host_name_needs_dns(demo: Cluster, line: str, ok: bool) -> None:
     source, destination = line.split()
     result = Why(source, (destination,)).run(demo)
     assert result.ok is ok
     assert any(finding.key == "dns_lookup" for finding in result.findings) is not ok
 
 
-def test_why_takes_a_node(demo: Session) -> None:
+def test_why_takes_a_node(demo: Cluster) -> None:
     assert Why("node/kube-ovn-worker2").run(demo).ok is False
 
 

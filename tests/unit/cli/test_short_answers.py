@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Resource
 from ko_tui.backend.commands.inventory.network_map import NetworkMap
 from ko_tui.backend.commands.inventory.pods import Pods
@@ -33,7 +33,7 @@ TERMINAL = Page(80)
 
 
 @pytest.fixture(scope="module")
-def healthy() -> Iterator[Session]:
+def healthy() -> Iterator[Cluster]:
     """The model without the route that diverts default/web-0."""
     table = "Logical_Flow"
     with closing(changed_model()) as model:
@@ -48,7 +48,7 @@ def assert_calm(lines: Sequence[Line], height: int = 23) -> None:
     assert not [text for line in lines for text, tone in line if tone in ("bad", "warn")]
 
 
-def test_status_has_its_tables_only_if_wide(healthy: Session) -> None:
+def test_status_has_its_tables_only_if_wide(healthy: Cluster) -> None:
     result = Status().run(healthy)
     assert_calm(render_status(result, Status(), TERMINAL), 5)
     assert any(
@@ -57,14 +57,14 @@ def test_status_has_its_tables_only_if_wide(healthy: Session) -> None:
 
 
 @pytest.mark.slow
-def test_a_policy_is_not_a_problem_of_its_pod(healthy: Session) -> None:
+def test_a_policy_is_not_a_problem_of_its_pod(healthy: Cluster) -> None:
     result = Pods().run(healthy)
     assert result.ok and "connection.blocked" in [row.check for row in result.pods]
     assert_calm(render_pods(result, Pods(), TERMINAL))
     assert len(render_pods(result, Pods(), Page())) == 1 + len(result.pods)
 
 
-def test_a_policy_does_not_hide_a_failed_read(healthy: Session) -> None:
+def test_a_policy_does_not_hide_a_failed_read(healthy: Cluster) -> None:
     facts = read_facts(healthy, only={"prod/db-0"})
     facts.health = None
     pod = next(end for end in facts.endpoints if end.key == "prod/db-0")
@@ -72,13 +72,13 @@ def test_a_policy_does_not_hide_a_failed_read(healthy: Session) -> None:
     assert [state.key for state in endpoint_problems(pod, facts)] == ["connection.blocked", "network.unread"]
 
 
-def test_separate_vpcs_may_overlap(healthy: Session) -> None:
+def test_separate_vpcs_may_overlap(healthy: Cluster) -> None:
     result = NetworkMap().run(healthy)
     assert result.ok and {finding.key for finding in result.findings} == {"overlap.vpc"}
     assert_calm(render_map(result, NetworkMap(), TERMINAL))
 
 
-def test_sources_that_are_not_meant_to_connect(healthy: Session) -> None:
+def test_sources_that_are_not_meant_to_connect(healthy: Cluster) -> None:
     result = ReachQuery(("prod/api", "tcp", "80")).run(healthy)
     states = {reach.source.key: reach.state for reach in result.sources}
     assert states["default/server"] is ReachState.BLOCKED
@@ -89,11 +89,11 @@ def test_sources_that_are_not_meant_to_connect(healthy: Session) -> None:
 
 
 @pytest.mark.parametrize(("sources", "ok"), [("~tenant-a|client", True), ("tenant-a", False)])
-def test_a_separate_vpc_decides_only_alone(healthy: Session, sources: str, ok: bool) -> None:
+def test_a_separate_vpc_decides_only_alone(healthy: Cluster, sources: str, ok: bool) -> None:
     assert ReachQuery(("default/web-1", "icmp"), sources=sources).run(healthy).ok is ok
 
 
-def test_a_peered_vpc_is_meant_to_connect(healthy: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_peered_vpc_is_meant_to_connect(healthy: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     listed = healthy.source.list
     spec = {"vpcPeerings": [{"remoteVpc": "ovn-cluster", "localConnectIP": "169.254.0.1/30"}]}
 

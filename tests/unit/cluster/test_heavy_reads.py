@@ -8,9 +8,9 @@ import pytest
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas import heavy_reads
 from ko_tui.backend.access.replicas.heavy_reads import ReadPausedError
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import ExecInterruptedError, ExecResult, ExecTimeoutError
 from ko_tui.backend.commands.inventory import network_facts, port_states
 from ko_tui.backend.commands.status.collect import collect_health
@@ -26,16 +26,16 @@ READ = ("ovn-sbctl", "list", "Port_Binding")
 LOST = b"ovn-sbctl: unix:/var/run/ovn/ovnsb_db.sock: database connection failed ()\n"
 
 
-def with_cells(cells: int) -> tuple[Session, Scripted]:
+def with_cells(cells: int) -> tuple[Cluster, Scripted]:
     size = ExecResult(f"atoms:1 cells:{cells} monitors:4\n".encode(), b"", 0, 1.0)
     return scripted(lambda argv: size if "memory/show" in argv else None)
 
 
-def failing_after(seconds: float) -> tuple[Session, Scripted]:
+def failing_after(seconds: float) -> tuple[Cluster, Scripted]:
     return scripted(lambda argv: ExecResult(b"", LOST, 1, seconds * 1000) if argv == READ else None)
 
 
-def read(session: Session) -> None:
+def read(session: Cluster) -> None:
     session.run_on_leader("sb", lambda _: READ)
 
 

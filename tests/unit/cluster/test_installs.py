@@ -8,10 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
 from ko_tui.backend.access.guard.rbac import rbac_objects
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.inventory.port_states import read_states
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
@@ -23,19 +24,19 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_whole_path
 
 FOLDER = Path(__file__).parents[2] / "fixtures" / "real" / "installs"
-Clusters = dict[str, Session]
+Clusters = dict[str, Cluster]
 
 
 @pytest.fixture(scope="module")
 def clusters() -> Iterator[Clusters]:
-    def saved(name: str) -> closing[Session]:
+    def saved(name: str) -> closing[Cluster]:
         return closing(open_session(SessionOptions(snapshot=str(FOLDER / f"{name}.kosnap"))))
 
     with saved("cilium") as cilium, saved("kube-proxy") as proxy, saved("second-cni") as second:
         yield {"cilium": cilium, "kube-proxy": proxy, "second-cni": second}
 
 
-def traced(cluster: Session, line: str) -> TraceResult:
+def traced(cluster: Cluster, line: str) -> TraceResult:
     return trace_whole_path(cluster, None, make_plan(cluster, parse_line(line, namespace="shop")))
 
 

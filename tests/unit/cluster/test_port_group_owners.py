@@ -8,10 +8,11 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ForbiddenError
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.names.lookup import owner_of_port
@@ -37,26 +38,26 @@ OWNERS = {
 
 
 @pytest.fixture
-def cluster() -> Iterator[Session]:
+def cluster() -> Iterator[Cluster]:
     with closing(open_session(SessionOptions(snapshot=str(FOLDER / "real-v1.16.2.kosnap")))) as session:
         yield session
 
 
-def test_names_in_flows_lead_to_the_objects(cluster: Session) -> None:
+def test_names_in_flows_lead_to_the_objects(cluster: Cluster) -> None:
     names = with_lookups(cluster, trace_names(cluster.inventory().endpoints))
     assert {group: names.port_group(group) for group in OWNERS} == OWNERS
     owner = names.address_set("canary.guard.ingress.0.no.default.IPv4")
     assert owner == ObjectRef("ClusterNetworkPolicy", "canary-guard", detail="ingress")
 
 
-def test_rows_lead_to_the_objects(cluster: Session) -> None:
+def test_rows_lead_to_the_objects(cluster: Cluster) -> None:
     rows = NorthboundRows(cluster)
     groups = {group: rows.by_text("Port_Group", "name", group)[0] for group in OWNERS}
     assert {group: describe_row(row, rows).owner for group, row in groups.items()} == OWNERS
 
 
 def test_the_rows_decide_if_policies_cannot_be_listed(
-    cluster: Session, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def forbidden(*_: Any, **__: Any) -> None:
         raise ForbiddenError("forbidden")
@@ -74,7 +75,7 @@ def test_the_rows_decide_if_policies_cannot_be_listed(
     ],
 )
 def test_a_trace_blames_the_object(
-    cluster: Session, source: str, destination: str, culprit: ObjectRef
+    cluster: Cluster, source: str, destination: str, culprit: ObjectRef
 ) -> None:
     (sender,) = (endpoint for endpoint in cluster.inventory().endpoints if endpoint.key == source)
     reach, blocker = reach_from(
@@ -88,7 +89,7 @@ def test_a_logged_policy_can_have_dots() -> None:
     assert policy == ObjectRef("NetworkPolicy", "allow.v1", namespace="shop", detail="ingress")
 
 
-def test_a_pod_can_be_named_like_the_port_of_a_node(cluster: Session) -> None:
+def test_a_pod_can_be_named_like_the_port_of_a_node(cluster: Cluster) -> None:
     pod = Endpoint("pod", "node-exporter-x", "monitoring", lsp="node-exporter-x.monitoring")
     cluster.cache.put("inventory", Inventory((pod,), 0.0))
     assert owner_of_port(cluster, pod.lsp) == ObjectRef("Pod", pod.name, namespace="monitoring")

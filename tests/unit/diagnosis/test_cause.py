@@ -9,10 +9,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import NETWORK_POLICIES, NotFoundError
 from ko_tui.backend.network.policies.explanations import denying_rule, explain_security_groups, failed_rule
 from ko_tui.backend.network.policies.peers import NAMESPACE_NAME, Peer
@@ -36,7 +36,7 @@ SERVER = Peer("default/server", "10.16.0.11", "default", {"role": "web"}, {"team
 
 
 @pytest.fixture(scope="module")
-def session() -> Iterator[Session]:
+def session() -> Iterator[Cluster]:
     session = open_model()
     yield session
     session.close()
@@ -67,16 +67,16 @@ def session() -> Iterator[Session]:
         ),
     ],
 )
-def test_of_traces_in_the_model(session: Session, line: str, cause: str) -> None:
+def test_of_traces_in_the_model(session: Cluster, line: str, cause: str) -> None:
     assert trace_request(session, parse_line(line)).explained.cause == cause
 
 
-def test_the_next_step_after_a_route_is_the_route(session: Session) -> None:
+def test_the_next_step_after_a_route_is_the_route(session: Cluster) -> None:
     explained = trace_request(session, parse_line("default/web-0 svc/kube-system/kube-dns udp 53")).explained
     assert explained.next_steps[0].startswith("Show it: kubectl ko nbctl list Logical_Router_Static_Route ")
 
 
-def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Session) -> None:
+def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Cluster) -> None:
     """ovn-trace may leave open to which."""
     plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns udp 53"))
     packet = with_first_backend(
@@ -137,7 +137,7 @@ def test_a_policy_that_ovn_has_otherwise(
     assert explained.cause == f"{cause} Check the kube-ovn-controller log."
 
 
-def test_a_name_that_several_pods_begin_with_is_refused(session: Session) -> None:
+def test_a_name_that_several_pods_begin_with_is_refused(session: Cluster) -> None:
     with pytest.raises(UsageError) as caught:
         prepare_trace(session, parse_line("default/client kube-system/coredns udp 53"))
     assert caught.value.what == "2 pods begin with kube-system/coredns."
@@ -279,7 +279,7 @@ def test_subnets_and_routers_name_their_entry() -> None:
     )
 
 
-def test_reach_names_the_rule_once_for_all_who_fail_by_it(session: Session) -> None:
+def test_reach_names_the_rule_once_for_all_who_fail_by_it(session: Cluster) -> None:
     found = reach(session, parse_words(["all", "prod/api", "tcp", "80"]))
     reasons = {one.why for one in found if "NetworkPolicy" in one.why}
     assert reasons == {
@@ -295,7 +295,7 @@ def test_a_policy_is_found_although_its_namespace_has_hyphens() -> None:
     assert names.port_group("only.x.team.a") is None, "it may be of a or of team-a"
 
 
-def test_a_service_comes_before_the_pods_with_its_name_as_a_prefix(session: Session) -> None:
+def test_a_service_comes_before_the_pods_with_its_name_as_a_prefix(session: Cluster) -> None:
     assert (
         prepare_trace(session, parse_line("default/client default/web tcp 80")).destination.key
         == "svc/default/web"

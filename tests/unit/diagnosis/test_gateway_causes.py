@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import NETWORK_POLICIES, PODS, ExecResult
 from ko_tui.backend.commands.status import row_evidence
 from ko_tui.backend.commands.status.collect import collect_health
@@ -52,11 +52,11 @@ def real(shared: ChangedCluster) -> Iterator[ChangedCluster]:
     shared.undo()
 
 
-def diagnosis_of(session: Session, line: str) -> Diagnosis:
+def diagnosis_of(session: Cluster, line: str) -> Diagnosis:
     return trace_request(session, parse_line(line)).diagnosis
 
 
-def change_gets(session: Session, resource: object, change: Any) -> None:
+def change_gets(session: Cluster, resource: object, change: Any) -> None:
     """Pass each object of a kind through ``change`` when it is read by name."""
     get = session.source.get
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import SUBNETS, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.commands.diagnose.checks import diagnose
@@ -42,7 +42,7 @@ from tests.saved import MODEL_FILE, uncached
 GATEWAY = "cr-ovn-cluster-ovn-external"
 
 
-def traced(session: Session, line: str) -> TraceResult:
+def traced(session: Cluster, line: str) -> TraceResult:
     return trace_request(session, parse_line(line))
 
 
@@ -198,7 +198,7 @@ def test_what_leaves_for_the_internet_by_a_shared_address_may_not_be_answered() 
     assert traced(session, "default/server 8.8.8.8 icmp").diagnosis.reason_key == "port.shared_address"
 
 
-def changed_chassis(node: str, columns: dict[str, Any], *ports: str) -> Session:
+def changed_chassis(node: str, columns: dict[str, Any], *ports: str) -> Cluster:
     """The saved model with columns of a node's chassis changed, and ``ports`` without a node."""
     chassis = {row["hostname"]: str(row["_uuid"]) for row in changed_model().rows("sb", "Chassis").value}
     return changed_model(
@@ -460,7 +460,7 @@ def test_a_vm_that_is_migrated_gets_copies_on_both_nodes() -> None:
 def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
     line, told = "default/dhcp-pod 203.0.113.1 icmp", "SNAT: 10.17.0.5 → 203.0.113.254"
 
-    def model(*changes: Change) -> Session:
+    def model(*changes: Change) -> Cluster:
         """Return the saved model where OVN has learned the MAC address of the next hop."""
         session = changed_model(*changes)
         (router,) = (one.uuid for one in datapaths(session).value if one.name == "ovn-cluster")

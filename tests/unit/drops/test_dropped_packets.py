@@ -10,8 +10,8 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.drops.acl_samples import decode_acl_sample, listen_to_acls
 from ko_tui.backend.commands.drops.listeners import SampleStream
@@ -159,7 +159,7 @@ def test_an_old_ovn_has_no_drop_sampling(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 @pytest.fixture
-def sampling(monkeypatch: pytest.MonkeyPatch) -> Session:
+def sampling(monkeypatch: pytest.MonkeyPatch) -> Cluster:
     """A cluster whose policy np1 has a sample, written to its database as Kube-OVN does."""
     northbound = recording()[0]["nb"]
     denied = northbound.find("ACL", ("_uuid",), ("name=prod/np1", "direction=to-lport"), "")[0]["_uuid"]
@@ -182,14 +182,14 @@ def sampling(monkeypatch: pytest.MonkeyPatch) -> Session:
 
 
 @pytest.mark.parametrize("number", ["0x66000005000000c8", str(0x66000005000000C8), "200"])
-def test_a_cookie_leads_to_the_policy(sampling: Session, number: str) -> None:
+def test_a_cookie_leads_to_the_policy(sampling: Cluster, number: str) -> None:
     sample = decode_acl_sample(sampling, number)
     assert owner_label(sample.acl_row) == "NetworkPolicy prod/np1"
     assert sample.acl_row is not None and "outport == @np1.prod && ip" in sample.acl_row.detail
     assert (sample.application, sample.metadata) == (None if number == "200" else "acl-new", 200)
 
 
-def test_the_number_of_a_dropped_packet(sampling: Session) -> None:
+def test_the_number_of_a_dropped_packet(sampling: Cluster) -> None:
     """Drop sampling reports the beginning of a logical flow's UUID instead."""
     flows = recording()[0]["sb"].find("Logical_Flow", ("_uuid", "external_ids"), (), "")
     row = next(flow for flow in flows if flow["external_ids"]["stage-name"] == "lr_in_ip_routing")
@@ -198,12 +198,12 @@ def test_the_number_of_a_dropped_packet(sampling: Session) -> None:
 
 
 @pytest.mark.parametrize("number", ["", "x", "-1", "0", "0x100000000", "0x10000000000000000"])
-def test_what_is_no_number_of_a_sample(sampling: Session, number: str) -> None:
+def test_what_is_no_number_of_a_sample(sampling: Cluster, number: str) -> None:
     with pytest.raises(UsageError, match="is not the cookie or metadata"):
         decode_acl_sample(sampling, number)
 
 
-def cni(session: Session, *args: str) -> None:
+def cni(session: Cluster, *args: str) -> None:
     """Have kube-ovn-cni run with these arguments."""
     template = {"spec": {"containers": [{"name": "cni-server", "args": args}]}}
     daemons = kube(metadata={"name": "kube-ovn-cni", "namespace": "kube-system"}, spec={"template": template})
@@ -216,7 +216,7 @@ def cni(session: Session, *args: str) -> None:
     source.objects = {"daemonsets": [daemons], "pods": [pod, *session.app_pods("ovs")]}
 
 
-def test_listening_gives_each_cookie(sampling: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_listening_gives_each_cookie(sampling: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     cni(sampling, "--enable-acl-sampling=true", "--acl-sampling-local-group-id=142")
     monkeypatch.setattr(
         uncached(sampling), "answer", lambda words: "0x1\n0x2\n" if "--group-id=142" in words else ""
@@ -226,7 +226,7 @@ def test_listening_gives_each_cookie(sampling: Session, monkeypatch: pytest.Monk
     assert cookies == ["0x1", "0x2"]
 
 
-def test_listening_without_acl_sampling_says_why(sampling: Session) -> None:
+def test_listening_without_acl_sampling_says_why(sampling: Cluster) -> None:
     cni(sampling, "--enable-mirror=true", "--acl-sampling-local-group-id=142")
     with pytest.raises(ClusterError, match="runs without --enable-acl-sampling=true"):
         listen_to_acls(sampling, "kube-ovn-worker", cancel=Cancel(), on_cookie=print)

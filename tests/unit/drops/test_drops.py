@@ -8,11 +8,11 @@ from contextlib import closing
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.access.guard.tables import ALL_FLOWS
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops, new_packets, read_drop_counters
 from ko_tui.backend.commands.drops.node_counters import (
@@ -233,7 +233,7 @@ def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) 
 
     session = open_model()
     assert read_drop_counters(session).rows
-    monkeypatch.setattr(Session, "run", gone)
+    monkeypatch.setattr(Cluster, "run", gone)
     with pytest.raises(NotInSnapshotError, match="no drop counters"):
         read_drop_counters(session)
     session.close()

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.tables import ALL_FLOWS, COMPLETE
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.commands.drops import counters, node_counters
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
@@ -29,11 +29,11 @@ def recorded(name: str) -> str:
 
 
 @pytest.fixture(scope="module")
-def model() -> Session:
+def model() -> Cluster:
     return open_model()
 
 
-def read(model: Session, *outputs: str) -> DropReport:
+def read(model: Cluster, *outputs: str) -> DropReport:
     """Return the last report of a node on which the script prints these outputs in turn."""
     report = None
     for output in outputs:
@@ -52,14 +52,14 @@ def faults(report: DropReport) -> dict[str, int | None]:
     return {row.reason: row.new for row in report.rows if not row.routine}
 
 
-def test_a_healthy_node_has_only_routine_counters(model: Session) -> None:
+def test_a_healthy_node_has_only_routine_counters(model: Cluster) -> None:
     report = read(model, recorded("drops-healthy"))
     assert {row.reason for row in report.rows} == {"device_tx_unwanted", "udp_no_port"}
     assert DropsResult.of(report).ok is True
     assert "firewalls" in plain(drops_lines(report)[-1])
 
 
-def test_a_tunnel_device_that_is_down(model: Session) -> None:
+def test_a_tunnel_device_that_is_down(model: Cluster) -> None:
     report = read(model, recorded("drops-healthy"), recorded("drops-down"))
     assert faults(report) == {"tunnel_closed": 294}
     assert "294" in summary_line(report)[0][0]
@@ -74,7 +74,7 @@ def test_conntrack_and_qdiscs() -> None:
     assert parse_kernel_counters(recorded("qdiscs")) == {"qdisc_limit abc_h": 5, "qdisc_ingress abc_h": 28}
 
 
-def test_clashes_are_routine_until_they_grow(model: Session) -> None:
+def test_clashes_are_routine_until_they_grow(model: Cluster) -> None:
     old, new = (
         recorded("conntrack-statistics").replace(
             "insert_failed=0 drop=3", f"insert_failed={count} drop={count}"
@@ -87,13 +87,13 @@ def test_clashes_are_routine_until_they_grow(model: Session) -> None:
 
 
 @pytest.mark.parametrize(("per_second", "routine"), [(None, True), (2.0, True), (5000.0, False)])
-def test_a_nic_that_drops_quickly_is_a_fault(model: Session, per_second: float | None, routine: bool) -> None:
+def test_a_nic_that_drops_quickly_is_a_fault(model: Cluster, per_second: float | None, routine: bool) -> None:
     row = replace(read(model, recorded("drops-healthy")).rows[0], reason="device_rx_unwanted")
     row = replace(row, new=per_second and int(per_second), per_second=per_second)
     assert replace(row, has_grown=row.growing).routine is routine
 
 
-def test_a_tool_that_fails_is_not_checked(model: Session) -> None:
+def test_a_tool_that_fails_is_not_checked(model: Cluster) -> None:
     result = DropsResult.of(read(model, recorded("drops-healthy") + "unread tc\n"))
     assert result.ok is None and [finding.facts["tools"] for finding in result.findings] == [["tc"]]
 

@@ -12,8 +12,9 @@ from typing import Any
 import pytest
 from rich.cells import cell_len
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.flows.logical import datapaths, logical_flows
@@ -49,12 +50,12 @@ WIDTH = 53  # cells of a row in a terminal of 80 columns
 
 
 @pytest.fixture(scope="module")
-def model() -> Session:
+def model() -> Cluster:
     return open_model()
 
 
 @pytest.fixture(scope="module")
-def switch(model: Session) -> Pipelines:
+def switch(model: Cluster) -> Pipelines:
     return build_pipelines(
         logical_flows(model, "ovn-default").value.stages("ovn-default"), cached_endpoints(model)
     )
@@ -229,7 +230,7 @@ def test_the_flows_that_use_a_register(switch: Pipelines, text: str, stages: lis
 
 
 @pytest.mark.parametrize("text", ["api", "prod/api", "api-6b9f7", "prod/api-6b9f7"])
-def test_a_part_of_its_name_finds_the_flows_of_a_pod(model: Session, switch: Pipelines, text: str) -> None:
+def test_a_part_of_its_name_finds_the_flows_of_a_pod(model: Cluster, switch: Pipelines, text: str) -> None:
     test = flow_test(text, find_subjects(model, text).names)
     counts = {table.stage: table.count for table in switch.matching(test)}
     assert counts == {"ls_in_acl_after_lb": 2, "ls_in_arp_rsp": 4, "ls_in_l2_lkup": 1, "ls_out_acl": 8}
@@ -257,7 +258,7 @@ def test_an_address_does_not_find_longer_ones() -> None:
     assert not flow_test("10.16.0.1")(line("ip4.dst == 10.16.0.12", ALLOW))
 
 
-def test_the_search_of_all_flows_finds_what_each_datapath_finds(model: Session) -> None:
+def test_the_search_of_all_flows_finds_what_each_datapath_finds(model: Cluster) -> None:
     listed = [datapath for datapath in datapaths(model).value if datapath.name == "ovn-default"]
     loaded = load_flows(model, logical_flows(model, ""), listed[0], TracedFlows(), Cancel())
     assert loaded.rules.pipelines.names.addresses["10.16.0.10"].name == "client", "vpc2 has this address too"
@@ -271,7 +272,7 @@ def test_the_search_of_all_flows_finds_what_each_datapath_finds(model: Session) 
         }
 
 
-def test_the_nodes_of_a_match_are_those_of_its_ports(model: Session) -> None:
+def test_the_nodes_of_a_match_are_those_of_its_ports(model: Cluster) -> None:
     (key,) = (datapath.tunnel_key for datapath in datapaths(model).value if datapath.name == "ovn-default")
     assert nodes_of_match(model, "outport == @np1.prod && ip", key) == ["kube-ovn-worker2"]
     assert len(nodes_of_match(model, "ip", key)) == 3

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.capture.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
 from ko_tui.backend.commands.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
@@ -52,7 +51,7 @@ def seen(node: str, number: int, time: float) -> ObservedPacket:
 
 
 @pytest.fixture(scope="module")
-def session() -> Iterator[Session]:
+def session() -> Iterator[Cluster]:
     opened = open_model()
     yield opened
     opened.close()
@@ -63,7 +62,7 @@ def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
 
 
-def test_other_clients_do_not_fill_the_captures(session: Session) -> None:
+def test_other_clients_do_not_fill_the_captures(session: Cluster) -> None:
     packet = "default/client default/web-0 tcp 8080"
     inside = " ".join(capture_filter([way(session, packet, CapturePoint("pod", "n", "web-0"))]))
     assert inside.startswith("((host 10.16.0.10) and (host 10.16.0.12) and (tcp port 8080 or icmp[0] = 3 or")
@@ -85,7 +84,7 @@ def test_other_clients_do_not_fill_the_captures(session: Session) -> None:
         ("default/client fd00:10:16::c tcp 80", "(ip6[64:4] % 7 = 0 or ip6[68:4] % 7 = 0)"),
     ],
 )  # fmt: skip
-def test_of_many_packets_some_are_watched(session: Session, packet: str, filtered: str) -> None:
+def test_of_many_packets_some_are_watched(session: Cluster, packet: str, filtered: str) -> None:
     busy = [replace(seen("a", n, n / 100), ports=(40_000, 80)) for n in range(50)]
     path = way(session, packet, CapturePoint("pod", "n", "web-0"))
     assert filtered in " ".join(capture_filter([path], rate=choose_sample_rate(busy)))
@@ -101,7 +100,7 @@ def test_of_many_packets_some_are_watched(session: Session, packet: str, filtere
     ],
 )
 def test_only_some_errors_refuse_a_connection(
-    session: Session, header: dict[str, Any], sequence: int, refused: bool
+    session: Cluster, header: dict[str, Any], sequence: int, refused: bool
 ) -> None:
     path = way(
         session, "default/client default/web-0 tcp 8080", CapturePoint("pod", "a", "default/client", "c")
@@ -113,7 +112,7 @@ def test_only_some_errors_refuse_a_connection(
     assert bool(path.refused) is refused
 
 
-def test_a_pod_that_is_the_endpoint_of_its_service(session: Session) -> None:
+def test_a_pod_that_is_the_endpoint_of_its_service(session: Cluster) -> None:
     path = way(session, "default/client svc/default/hairpin tcp 80", CLIENT)
     own, service = "10.16.0.10", "10.96.0.101"
     ends = [
@@ -131,7 +130,7 @@ def test_a_pod_that_is_the_endpoint_of_its_service(session: Session) -> None:
     assert loss_of(path) is None
 
 
-def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Session) -> None:
+def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Cluster) -> None:
     """OVN drops those to an address that no port has before any capture sees that address."""
     path, other = (
         replace(way(session, "default/server svc/default/web tcp 80", CLIENT), endpoint=endpoint)
@@ -152,7 +151,7 @@ def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Session) -
     ],
 )
 def test_connections_of_the_destination_are_left_out(
-    session: Session, packet: str, ports: tuple[int, int], headers: tuple[dict[str, Any], ...]
+    session: Cluster, packet: str, ports: tuple[int, int], headers: tuple[dict[str, Any], ...]
 ) -> None:
     """Two pods that ping each other, or are clients of each other at the same port."""
     path = way(session, f"default/client default/web-0 {packet}", CLIENT)
@@ -169,7 +168,7 @@ def test_connections_of_the_destination_are_left_out(
     assert path.requests == [{(0, 0): 84}] and path.replies == [{}]
 
 
-def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Session) -> None:
+def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Cluster) -> None:
     def passed(interface: str, source: str, target: str, echo: int, number: int) -> ObservedPacket:
         icmp = IcmpHeader(4, 8 if target == server else 0, echo_id=echo)
         return ObservedPacket("a", interface, "", source, target, (0, 0), 84, (number, 1), icmp=icmp)
@@ -188,7 +187,7 @@ def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Ses
     assert path.requests == [{(1, 1): 84}] * 2 and path.replies == [{(2, 1): 84}] * 2
 
 
-def test_a_full_capture_does_not_mean_that_nothing_was_sent(session: Session) -> None:
+def test_a_full_capture_does_not_mean_that_nothing_was_sent(session: Cluster) -> None:
     full = way(session, "default/client default/web-0 tcp 8080", CapturePoint("pod", "n", "client"))
     full.requests, full.replies, full.capture_overflow = [{}], [{}], True
     assert "Too much traffic" in plain(follow_lines([full])[0])
@@ -209,7 +208,7 @@ def dropped(where: str, new: int, match: str, rule: str = "denied by an ACL") ->
 
 
 def test_a_rule_that_names_the_address_is_the_cause(
-    session: Session, monkeypatch: pytest.MonkeyPatch
+    session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     rows = [
         dropped("ovn-default web-0.default", 3, "reg14=0x3,metadata=0x1", "port security"),
@@ -220,7 +219,7 @@ def test_a_rule_that_names_the_address_is_the_cause(
     assert lost.title == "b drops them: denied by an ACL."
 
 
-def test_a_pod_that_sends_to_an_old_mac_address(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_pod_that_sends_to_an_old_mac_address(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     row = replace(dropped("ovn-default ls_in_l2_unknown", 3, "metadata=0x1"), reason="unknown_mac")
     monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, [row]))
     enter = "nsenter --net=/run/netns/c ip"
@@ -246,7 +245,7 @@ def test_a_pod_that_sends_to_an_old_mac_address(session: Session, monkeypatch: p
     ("w", 3, True),
 ])  # fmt: skip
 def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
-    session: Session, monkeypatch: pytest.MonkeyPatch, where: str, new: int, named: bool
+    session: Cluster, monkeypatch: pytest.MonkeyPatch, where: str, new: int, named: bool
 ) -> None:
     drop = dropped(where, new, "ip,metadata=0x1")
     monkeypatch.setattr(switch, "COUNTER_DELAY_SECONDS", 0)
@@ -270,7 +269,7 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
     ids=["node", "gateway"],
 )
 def test_the_next_hop_does_not_answer(
-    session: Session, here: CapturePoint, outside: CapturePoint, enter: str, name: str
+    session: Cluster, here: CapturePoint, outside: CapturePoint, enter: str, name: str
 ) -> None:
     node = Node({
         "cat /proc/sys/net/ipv4/ip_forward": "1",
@@ -284,7 +283,7 @@ def test_the_next_hop_does_not_answer(
 
 
 def test_two_interfaces_of_a_node_have_the_same_logical_port(
-    session: Session, monkeypatch: pytest.MonkeyPatch
+    session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As an interrupted CNI request leaves them."""
     run = CommandRun(("ovs-vsctl",), PodRef("kube-system", "b", "openvswitch"), "", exit_code=0)
@@ -309,7 +308,7 @@ def test_two_interfaces_of_a_node_have_the_same_logical_port(
     ],
     ids=["no route", "no ARP reply", "idle", "another interface"],
 )
-def test_why_a_pod_sends_nothing(session: Session, route: str, neighbours: str, said: str) -> None:
+def test_why_a_pod_sends_nothing(session: Cluster, route: str, neighbours: str, said: str) -> None:
     class Pod(Node):
         def run(self, pod: PodRef, argv: Sequence[str], **_: Any) -> CommandRun:
             text = route if "route" in argv else neighbours
@@ -344,7 +343,7 @@ def test_replies_to_an_old_mac_address() -> None:
     assert found_with(request, replace(reply, eth_dst=request.eth_src)) is None
 
 
-def test_a_node_that_does_not_forward_ipv6(session: Session) -> None:
+def test_a_node_that_does_not_forward_ipv6(session: Cluster) -> None:
     node = Node({"cat /proc/sys/net/ipv6/conf/all/forwarding": "0"})
     kernel, outside = CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", "")
     lost = found(way(session, "default/client fd00:10:16::c icmp", CLIENT, kernel, outside), (3, 3, 0), node)
@@ -366,7 +365,7 @@ def test_packets_without_identification_are_known_again(protocol: str) -> None:
 
 
 @pytest.mark.parametrize(("used", "is_full"), [("65536", True), ("65000", False)])
-def test_a_full_conntrack_table_of_the_kernel(session: Session, used: str, is_full: bool) -> None:
+def test_a_full_conntrack_table_of_the_kernel(session: Cluster, used: str, is_full: bool) -> None:
     files = "cat /proc/sys/net/netfilter/nf_conntrack_"
     node = Node({f"{files}count": used, f"{files}max": "65536", "cat /proc/sys/net/ipv4/ip_forward": "1"})
     kernel, outside = CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", "")
@@ -374,7 +373,7 @@ def test_a_full_conntrack_table_of_the_kernel(session: Session, used: str, is_fu
     assert ("a drops new connections: its kernel tracks 65,536" in lost.title) is is_full
 
 
-def test_a_gateway_that_brings_no_answer(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_gateway_that_brings_no_answer(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     followed = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     node = Node({})
     monkeypatch.setattr(node, "inventory", session.inventory, raising=False)
@@ -383,7 +382,7 @@ def test_a_gateway_that_brings_no_answer(session: Session, monkeypatch: pytest.M
     assert found(followed, (3, 3), node).title.startswith("The gateway default/server receives them")
 
 
-def test_few_packets_of_a_client_tell_no_cause(session: Session) -> None:
+def test_few_packets_of_a_client_tell_no_cause(session: Cluster) -> None:
     path = way(session, "default/client default/web-0", CLIENT, SERVER)
     path.requests, path.replies = [{(n, n): 84 for n in range(4)}, {}], [{}, {}]
     lost = loss_of(path)
@@ -393,12 +392,12 @@ def test_few_packets_of_a_client_tell_no_cause(session: Session) -> None:
     assert loss_of(path) is None  # a single one may have been missed
 
 
-def test_a_made_up_mac_address_is_not_shown(session: Session) -> None:
+def test_a_made_up_mac_address_is_not_shown(session: Cluster) -> None:
     traced = trace_to_follow(session, parse_line("default/underlay 192.168.100.1 icmp"), Cancel())
     assert PathCapture(traced, []).line == "default/underlay -> 192.168.100.1 icmp"
 
 
-def test_the_endpoint_with_a_loss_is_shown_first(session: Session) -> None:
+def test_the_endpoint_with_a_loss_is_shown_first(session: Cluster) -> None:
     good, bad = (way(session, "default/client default/web-0 icmp", CLIENT, SERVER) for _ in range(2))
     for one in (good, bad):
         one.requests, one.replies, one.probe_packets = [{(1, 1): 28}] * 2, [{(2, 2): 28}] * 2, 3
@@ -408,13 +407,13 @@ def test_the_endpoint_with_a_loss_is_shown_first(session: Session) -> None:
     assert "its ARP, MAC, routes, firewall and tc were not tested" in shown[-1]
 
 
-def test_no_node_was_watched(session: Session) -> None:
+def test_no_node_was_watched(session: Cluster) -> None:
     path = way(session, "default/client default/web-0", CLIENT, SENT)
     path.requests, path.replies, path.unwatched = [{}, {}], [{}, {}], {"a": "The connection ended."}
     assert "No node on the path could be watched." in plain(follow_lines([path])[0])
 
 
-def test_a_node_that_was_not_watched_lost_nothing(session: Session) -> None:
+def test_a_node_that_was_not_watched_lost_nothing(session: Cluster) -> None:
     followed = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
     followed.unwatched = {"b": "No exec there."}
     lost = found(followed, (3, 3, 0, 0))
@@ -427,7 +426,7 @@ def test_a_node_that_was_not_watched_lost_nothing(session: Session) -> None:
 
 
 @pytest.mark.parametrize(("replies", "key"), [(30, None), (3, "follow.entry_not_watched")])
-def test_replies_that_return_by_another_node(session: Session, replies: int, key: str | None) -> None:
+def test_replies_that_return_by_another_node(session: Cluster, replies: int, key: str | None) -> None:
     followed = way(session, "default/client 203.0.113.1 udp 53", CLIENT, CapturePoint("outside", "a", ""))
     followed.requests = [{(1, number): 84 for number in range(30)}] * 2
     followed.replies = [{(2, number): 84 for number in range(replies)}, {}]
@@ -436,7 +435,7 @@ def test_replies_that_return_by_another_node(session: Session, replies: int, key
     assert (doubt and doubt.key) == key
 
 
-def test_segments_that_a_network_card_joined_are_no_loss(session: Session) -> None:
+def test_segments_that_a_network_card_joined_are_no_loss(session: Cluster) -> None:
     followed = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     segments = {(1, 5000): 1400, (2, 6360): 1400, (3, 7720): 1400}
     followed.requests, followed.replies = [segments, {(1, 5000): 2760, (3, 7720): 1400}], [{(9, 9): 40}] * 2
@@ -506,7 +505,7 @@ def test_only_a_firewall_rule_that_dropped_about_as_many(packets: int, named: st
         ("ct state invalid drop", False),  # names no end
     ],
 )
-def test_a_rule_without_a_counter_must_name_the_packets(session: Session, rule: str, named: bool) -> None:
+def test_a_rule_without_a_counter_must_name_the_packets(session: Cluster, rule: str, named: bool) -> None:
     node = Node({"nft list tables": "table inet own", "nft list table inet own": f"\t\t{rule}\n"})
     drops = KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}, before={"b": {}})
     path = way(session, "default/client default/web-0 tcp 8080", CLIENT, SERVER)
@@ -517,7 +516,7 @@ def test_a_rule_without_a_counter_must_name_the_packets(session: Session, rule: 
     ("address", "name"),
     [("10.16.0.12", "ipv4.icmp_echo_ignore_all"), ("fd00:10:16::c", "ipv6.icmp.echo_ignore_all")],
 )
-def test_a_pod_that_ignores_pings(session: Session, address: str, name: str) -> None:
+def test_a_pod_that_ignores_pings(session: Cluster, address: str, name: str) -> None:
     packet = way(session, f"default/client {address} icmp", CLIENT).result.plan.packet
     node = Node({f"nsenter --net=w cat /proc/sys/net/{name.replace('.', '/')}": "1\n"})
     pod = Kernel("w", "b", node.ovs("b"), "w")
@@ -526,7 +525,7 @@ def test_a_pod_that_ignores_pings(session: Session, address: str, name: str) -> 
 
 
 @pytest.mark.parametrize(("address", "named"), [("10.16.0.99", True), ("10.16.0.12", False)])
-def test_a_node_that_translates_the_address_itself(session: Session, address: str, named: bool) -> None:
+def test_a_node_that_translates_the_address_itself(session: Cluster, address: str, named: bool) -> None:
     """As kube-proxy lets it."""
     packet = way(session, "default/client default/web-0 tcp 8080", CLIENT).result.plan.packet
     first = "src=10.16.0.10 dst=10.16.0.12"
@@ -552,7 +551,7 @@ def test_a_pod_that_sends_larger_packets_than_its_node_takes(mtu: int, lost: int
     assert (found is not None) == (mtu > 1400 and lost > 2)
 
 
-def test_evidence_that_cannot_be_read_is_reported(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_evidence_that_cannot_be_read_is_reported(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_: object, **__: object) -> Health:
         raise ClusterError("No access.")
 
@@ -574,7 +573,7 @@ def test_evidence_that_cannot_be_read_is_reported(session: Session, monkeypatch:
     ],
 )
 def test_a_finding_of_status_is_chosen_by_its_objects(
-    session: Session, monkeypatch: pytest.MonkeyPatch, key: str, objects: list[str], is_cause: bool
+    session: Cluster, monkeypatch: pytest.MonkeyPatch, key: str, objects: list[str], is_cause: bool
 ) -> None:
     finding = Finding(Severity.CRITICAL, key, "b", facts={"objects": objects})
     monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0, findings=[finding]))
@@ -583,7 +582,7 @@ def test_a_finding_of_status_is_chosen_by_its_objects(
     assert found(path, (3, 3, 0, 0)).key == (key if is_cause else "follow.tunnel")
 
 
-def test_the_result_has_the_loss_as_a_finding(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_result_has_the_loss_as_a_finding(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     path = way(session, "default/client default/web-0", CLIENT, SERVER)
     path.loss = found(path, (3, 3))
     monkeypatch.setattr("ko_tui.backend.commands.follow.query.follow", lambda *_, **__: (path,))

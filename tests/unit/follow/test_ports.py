@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.counters import DropReport
 from ko_tui.backend.commands.follow.evidence import LossEvidence
 from ko_tui.backend.commands.follow.kernel import Kernel
@@ -32,7 +32,7 @@ V2 = CapturePoint("pod", "a", "default/web-0", "v2")
 
 
 @pytest.fixture(scope="module")
-def session() -> Iterator[Session]:
+def session() -> Iterator[Cluster]:
     with closing(open_model()) as opened:
         yield opened
 
@@ -55,7 +55,7 @@ def evidence_of(
 
 
 def leg_of(
-    session: Session, lost: int, *, is_reply: bool = False, size: int = 84, protocol: str = "icmp"
+    session: Cluster, lost: int, *, is_reply: bool = False, size: int = 84, protocol: str = "icmp"
 ) -> Leg:
     path = way(session, f"default/client default/web-0 {protocol}", V1, V2)
     missing = {(number, number): size for number in range(lost)}
@@ -76,7 +76,7 @@ def leg_of(
     ("bpf", 40, 20, False, {"filter": "pref 49152 bpf gact action drop"}),
 ])  # fmt: skip
 def test_a_qdisc_or_filter_is_the_cause_only_if_it_counted_the_packets(
-    session: Session, fixture: str, before: int, lost: int, is_reply: bool, facts: dict[str, str] | None
+    session: Cluster, fixture: str, before: int, lost: int, is_reply: bool, facts: dict[str, str] | None
 ) -> None:
     finding = check_ports(
         leg_of(session, lost, is_reply=is_reply), evidence_of(fixture, dropped_before=before)
@@ -84,11 +84,11 @@ def test_a_qdisc_or_filter_is_the_cause_only_if_it_counted_the_packets(
     assert (finding and {name: finding.facts[name] for name in facts or ()}) == facts
 
 
-def test_the_userspace_datapath_takes_packets_before_the_ingress_filters(session: Session) -> None:
+def test_the_userspace_datapath_takes_packets_before_the_ingress_filters(session: Cluster) -> None:
     assert check_ports(leg_of(session, 20), evidence_of("u32", master="")) is None
 
 
-def test_open_vswitch_is_not_blamed_behind_a_redirect(session: Session) -> None:
+def test_open_vswitch_is_not_blamed_behind_a_redirect(session: Cluster) -> None:
     finding = check_diverting_filters(leg_of(session, 20), evidence_of("mirred"))
     assert finding is not None and finding.key == "follow.filter_or_switch"
 
@@ -98,7 +98,7 @@ def test_open_vswitch_is_not_blamed_behind_a_redirect(session: Session) -> None:
     [("u32", True, False), ("police", False, True), ("mirred", False, True), ("flower", False, False)],
 )
 def test_the_filters_that_a_probe_skips(
-    session: Session, fixture: str, is_lost: bool, is_doubted: bool
+    session: Cluster, fixture: str, is_lost: bool, is_doubted: bool
 ) -> None:
     path = leg_of(session, 0).path
     finding = check_skipped_filters(path, evidence_of(fixture))
@@ -110,7 +110,7 @@ def test_the_filters_that_a_probe_skips(
     [("icmp", 1378, True), ("icmp", 1300, False), ("tcp 80", 1400, True), ("tcp 80", 8052, False)],
 )
 def test_only_plain_packets_exceed_the_mtu_of_a_port(
-    session: Session, protocol: str, size: int, is_named: bool
+    session: Cluster, protocol: str, size: int, is_named: bool
 ) -> None:
     finding = check_ports(leg_of(session, 9, size=size, protocol=protocol), evidence_of("netem", mtu=1300))
     assert (finding.key if finding else None) == ("follow.port_mtu" if is_named else None)

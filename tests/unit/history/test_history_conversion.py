@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.database_log.consistency import differing_rows
 from ko_tui.backend.model.database_log.files import LogFile, NoHistory
@@ -32,7 +32,7 @@ from tests.support.history import history, recorded
 
 
 @pytest.fixture
-def session() -> Iterator[Session]:
+def session() -> Iterator[Cluster]:
     with closing(open_model()) as opened:
         yield opened
 
@@ -95,11 +95,11 @@ def test_an_entry_without_data_cuts_the_log_back() -> None:
     assert known.transactions[-1].number == 11
 
 
-def test_a_history_that_ends_with_the_saved_database_is_verified(session: Session) -> None:
+def test_a_history_that_ends_with_the_saved_database_is_verified(session: Cluster) -> None:
     assert not read_database_log(session, "nb").unverified
 
 
-def test_the_log_of_another_database_is_refused(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_log_of_another_database_is_refused(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     log = gzip.compress(recorded("converted"))
     monkeypatch.setattr(
         "ko_tui.backend.model.database_log.log.fetch_log",
@@ -110,7 +110,7 @@ def test_the_log_of_another_database_is_refused(session: Session, monkeypatch: p
 
 
 def test_a_history_that_cannot_be_compared_has_a_note(
-    session: Session, monkeypatch: pytest.MonkeyPatch
+    session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def unreachable(*_: object, **__: object) -> None:
         raise ClusterError("No leader.")
@@ -119,7 +119,7 @@ def test_a_history_that_cannot_be_compared_has_a_note(
     assert "could not be compared" in origin_notes(read_database_log(session, "nb"), 0.0)[-1]
 
 
-def test_a_row_with_the_same_uuid_and_other_contents_differs(session: Session) -> None:
+def test_a_row_with_the_same_uuid_and_other_contents_differs(session: Cluster) -> None:
     logged = read_database_log(session, "nb").history
     assert not differing_rows(session, "nb", logged)
     uuid = str(session.rows("nb", "ACL", ("_uuid",)).value[0]["_uuid"])

@@ -9,8 +9,8 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui import JSON_SCHEMA
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import ForbiddenError, Resource
 from ko_tui.backend.commands.inventory.owners import read_index
 from ko_tui.backend.commands.inventory.whois import whois
@@ -47,7 +47,7 @@ MORE = {
 
 
 @pytest.fixture(scope="module")
-def session() -> Session:
+def session() -> Cluster:
     session = changed_model()
     listed = session.source.list
 
@@ -86,7 +86,7 @@ def session() -> Session:
         ("shop networkpol", ""),
     ],
 )
-def test_the_owners_of_an_address(session: Session, address: str, owners: str) -> None:
+def test_the_owners_of_an_address(session: Cluster, address: str, owners: str) -> None:
     assert ", ".join(f"{one.role} {one.name}" for one in whois(session, address).owners) == owners
 
 
@@ -102,7 +102,7 @@ def test_the_owners_of_an_address(session: Session, address: str, owners: str) -
         ("nosuch", "no_match", "No object matches 'nosuch'."),
     ],
 )
-def test_an_address_without_an_owner(session: Session, address: str, state: str, told: str) -> None:
+def test_an_address_without_an_owner(session: Cluster, address: str, state: str, told: str) -> None:
     found = whois(session, address)
     assert found.state == state
     assert told in "\n".join(map(plain, whois_lines(found)))

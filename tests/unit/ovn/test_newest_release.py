@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.node_counters import has_dropped
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.state.northd import vlan_setting
@@ -23,7 +23,7 @@ from tests.saved import uncached
 CT_TRANSLATION = Path(__file__).parents[2] / "fixtures" / "southbound" / "acl-ct-translation-26.09.db.gz"
 
 
-def on_release(release: str, *changes: Change) -> Session:
+def on_release(release: str, *changes: Change) -> Cluster:
     (row,) = changed_model().rows("sb", "SB_Global", ("_uuid",)).value
     options = {"options": ["map", [["northd_internal_version", f"{release}-21.13.0-84.16"]]]}
     return changed_model(("sb", "SB_Global", str(row["_uuid"]), options), *changes)

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import NETWORK_POLICIES, Cancel, ForbiddenError, Resource
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.reach.check_query import Check
@@ -23,7 +23,7 @@ REFUSED = "{kind: NetworkPolicy, metadata: {name: a}, spec: {podSelector: {}, po
 
 
 @pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     session = open_model()
     yield session
     session.close()
@@ -35,41 +35,41 @@ def cancelled() -> Cancel:
     return cancel
 
 
-def test_check_takes_its_tests_as_text(model: Session) -> None:
+def test_check_takes_its_tests_as_text(model: Cluster) -> None:
     result = Check(tests=TESTS).run(model)
     assert result.ok is False
     assert [finding.key for finding in result.findings] == ["test_failed"]
     assert [path["source"] for path in to_json(result)["tests"][0]["broken"]] == ["default/server"]
 
 
-def test_a_cancelled_check_is_unknown(model: Session) -> None:
+def test_a_cancelled_check_is_unknown(model: Cluster) -> None:
     result = Check(tests=TESTS).run(model, cancelled())
     assert result.ok is None
     assert len(result.tests[0].unknown) == 2
 
 
-def test_a_cancelled_reach_is_unknown(model: Session) -> None:
+def test_a_cancelled_reach_is_unknown(model: Cluster) -> None:
     assert ReachQuery(("default/server", "icmp")).run(model, cancelled()).ok is None
 
 
-def test_reach_has_one_finding_for_each_reason(model: Session) -> None:
+def test_reach_has_one_finding_for_each_reason(model: Cluster) -> None:
     result = ReachQuery(("prod/api-6b9f7", "tcp", "80"), sources="~^vpc2/").run(model)
     assert [(finding.key, finding.facts) for finding in result.findings] == [("other_vpc", {"sources": 2})]
 
 
-def test_what_if_takes_its_manifests_as_text(model: Session) -> None:
+def test_what_if_takes_its_manifests_as_text(model: Cluster) -> None:
     result = WhatIf(manifests=REFUSED, json=True).run(model)
     assert len(result.refused) == 1
     assert result.exit_status == 2
 
 
-def test_what_if_takes_exactly_one_change(model: Session) -> None:
+def test_what_if_takes_exactly_one_change(model: Cluster) -> None:
     with pytest.raises(UsageError):
         WhatIf(manifests=REFUSED, nbctl="nbctl show").run(model)
 
 
 def test_a_baseline_reports_policies_that_cannot_be_listed(
-    model: Session, monkeypatch: pytest.MonkeyPatch
+    model: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     list_objects = type(model.source).list
 

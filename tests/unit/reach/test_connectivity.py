@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.paths.reach import connectivity
 from ko_tui.backend.paths.reach.baseline import Baseline, summarize
 from ko_tui.backend.paths.reach.connectivity import ConnectivityResult, WatchedTests, check_connectivity
@@ -37,13 +37,13 @@ skip = "default/underlay"
 
 
 @pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     found = open_model()
     yield found
     found.close()
 
 
-def checked(model: Session, text: str) -> ConnectivityResult:
+def checked(model: Cluster, text: str) -> ConnectivityResult:
     (result,) = check_connectivity(model, parse_tests(text, "network.toml"))
     return result
 
@@ -110,7 +110,7 @@ def test_destinations_are_written_as_for_a_trace(text: str, name: str, packet: s
         ("node//kube-ovn-worker", {"node//kube-ovn-worker"}),
     ],
 )
-def test_what_a_text_selects(model: Session, text: str, keys: set[str]) -> None:
+def test_what_a_text_selects(model: Cluster, text: str, keys: set[str]) -> None:
     assert {end.key for end in EndpointSelector(model).select(text).endpoints} == keys
 
 
@@ -127,19 +127,19 @@ def test_what_a_text_selects(model: Session, text: str, keys: set[str]) -> None:
         ("svc/default/web", "A Service cannot send a packet."),
     ],
 )
-def test_what_does_not_exist_is_named_with_a_correction(model: Session, text: str, said: str) -> None:
+def test_what_does_not_exist_is_named_with_a_correction(model: Cluster, text: str, said: str) -> None:
     with pytest.raises(KoError) as raised:
         EndpointSelector(model).select(text)
     assert said in f"{raised.value.what} {raised.value.next_step}"
 
 
-def test_the_most_exact_entry_counts(model: Session) -> None:
+def test_the_most_exact_entry_counts(model: Cluster) -> None:
     result = checked(model, POLICY)
     assert result.passed is True
     assert result.paths > 5
 
 
-def test_a_path_that_must_be_blocked_names_the_rule_that_allows_it(model: Session) -> None:
+def test_a_path_that_must_be_blocked_names_the_rule_that_allows_it(model: Cluster) -> None:
     result = checked(model, POLICY.replace("default/role=client", "default/server"))
     by_source = {path.reach.source.key: path for path in result.broken}
     assert by_source["default/client"].why.startswith(
@@ -151,7 +151,7 @@ def test_a_path_that_must_be_blocked_names_the_rule_that_allows_it(model: Sessio
     assert len(by_source) == 2
 
 
-def test_each_ip_family_is_a_path_of_its_own(model: Session) -> None:
+def test_each_ip_family_is_a_path_of_its_own(model: Cluster) -> None:
     text = '[[test]]\nto = "default/web-0 tcp 8080{}"\nallow = "default/dhcp-pod"\n'
     both = check_connectivity(model, parse_tests(text.format(" family=6") + text.format(""), "t.toml"))
     six, four = (result.broken[0] for result in both)
@@ -164,22 +164,22 @@ def test_each_ip_family_is_a_path_of_its_own(model: Session) -> None:
     [("svc/default/web tcp 80", False), ("default/web-0 udp 53", False), ("default/web-0 tcp 8080", True)],
     ids=["two of three endpoints", "datagrams without a reply", "no handshake"],
 )
-def test_a_path_is_not_blocked_while_data_arrives(model: Session, to: str, blocked: bool) -> None:
+def test_a_path_is_not_blocked_while_data_arrives(model: Cluster, to: str, blocked: bool) -> None:
     assert checked(model, f"[[test]]\nto = '{to}'\ndeny = 'default/dhcp-pod'").passed is blocked
 
 
-def test_paths_that_leave_ovn_are_counted(model: Session) -> None:
+def test_paths_that_leave_ovn_are_counted(model: Cluster) -> None:
     result = checked(model, "[[test]]\nto = ['8.8.8.8', 'default/server']\nallow = 'default/client'")
     assert (result.passed, result.paths, result.left) == (True, 2, 1)
 
 
-def test_a_test_of_what_does_not_exist_is_unknown(model: Session) -> None:
+def test_a_test_of_what_does_not_exist_is_unknown(model: Cluster) -> None:
     result = checked(model, POLICY.replace("default/role=client", "default/clint"))
     assert result.passed is None and result.error is not None
     assert result.error.what.startswith("network.toml:5: allow = 'default/clint': No running pod")
 
 
-def test_a_policy_that_admits_too_many_is_found(model: Session) -> None:
+def test_a_policy_that_admits_too_many_is_found(model: Cluster) -> None:
     where = ("name=np1.prod.ingress.allow.IPv4.0",)
     (row,) = model.rows("sb", "Address_Set", ("_uuid",), where=where).value
     changed = changed_model(("sb", "Address_Set", str(row["_uuid"]), {"addresses": "10.16.0.0/16"}))
@@ -193,7 +193,7 @@ def test_a_policy_that_admits_too_many_is_found(model: Session) -> None:
 
 
 def test_a_screen_checks_again_when_the_file_or_the_flows_change(
-    model: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    model: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connectivity, "_PAUSE_FACTOR", 0)
     file = tmp_path / "network.toml"
@@ -207,7 +207,7 @@ def test_a_screen_checks_again_when_the_file_or_the_flows_change(
     assert watched.results(changed)[0].passed is True
 
 
-def test_a_service_that_sends_to_other_pods_is_found(model: Session) -> None:
+def test_a_service_that_sends_to_other_pods_is_found(model: Cluster) -> None:
     text = "[[test]]\nto = '8.8.8.8'\nallow = 'default/client'\n[endpoints]\n'svc/default/web' = {}\n"
     tests = parse_tests(text.format("['default/web', 'default/client']"), "network.toml")
     assert [result.passed for result in check_connectivity(model, tests)] == [True, True]
@@ -223,12 +223,12 @@ def test_a_service_that_sends_to_other_pods_is_found(model: Session) -> None:
     assert [result.passed for result in check_connectivity(changed, tests)] == [True, False]
 
 
-def test_a_test_without_a_path_does_not_pass(model: Session) -> None:
+def test_a_test_without_a_path_does_not_pass(model: Cluster) -> None:
     result = checked(model, "[[test]]\nto = 'default/client:80'\nallow = 'default/client'")
     assert result.passed is None and result.error is not None and "no path to check" in result.error.what
 
 
-def test_a_port_that_a_service_does_not_have(model: Session) -> None:
+def test_a_port_that_a_service_does_not_have(model: Cluster) -> None:
     for port in (":8080", ":metrics", " udp 80", " icmp"):
         result = checked(model, f"[[test]]\nto = 'svc/default/web{port}'\nallow = 'default/client'")
         assert result.error is not None and "svc/default/web does not serve" in result.error.what, port
@@ -288,7 +288,7 @@ def test_few_texts_describe_the_current_state() -> None:
     assert lists == {"allow": ("*",), "deny": ("a/db", "b/*"), "skip": ("a/db-2",)}
 
 
-def test_a_path_ends_as_reach_tells(model: Session) -> None:
+def test_a_path_ends_as_reach_tells(model: Cluster) -> None:
     ends = ("default/client", "default/server", "prod/db-0", "vpc2/tenant-a")
     passed = set()
     for to in (*ends, "prod/api-6b9f7"):
@@ -302,7 +302,7 @@ def test_a_path_ends_as_reach_tells(model: Session) -> None:
     assert passed == {True, False}
 
 
-def test_a_node_among_the_sources_of_a_service_leaves_the_pods_as_they_are(model: Session) -> None:
+def test_a_node_among_the_sources_of_a_service_leaves_the_pods_as_they_are(model: Cluster) -> None:
     text = '[[test]]\nto = "svc/default/web"\nallow = ["default/client", "node//kube-ovn-worker"]\n'
     (result,) = check_connectivity(model, parse_tests(text, "t.toml"))
     assert [path.reach.source.kind for path in result.unknown] == ["node"]

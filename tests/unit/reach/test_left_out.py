@@ -9,9 +9,10 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.replicas.replica import Replica
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.backend.commands.inventory import port_states
@@ -43,7 +44,7 @@ DOUBT = "OVN_Southbound has lost quorum."
 
 
 @pytest.fixture
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     session = changed_model()
     yield session
     session.close()
@@ -76,7 +77,7 @@ def keys(result: Result) -> set[str]:
     return {finding.key for finding in result.findings}
 
 
-def test_check_queries_every_receiving_node(model: Session, queried: set[str]) -> None:
+def test_check_queries_every_receiving_node(model: Cluster, queried: set[str]) -> None:
     homes = {
         end.node for end in model.inventory().endpoints if end.key in ("default/server", "default/web-0")
     }
@@ -85,7 +86,7 @@ def test_check_queries_every_receiving_node(model: Session, queried: set[str]) -
 
 
 @pytest.mark.usefixtures("queried")
-def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Session) -> None:
+def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Cluster) -> None:
     result = ReachQuery(("svc/default/web", "tcp", "80"), sources="~^default/client$").run(model)
     assert result.ok is None and keys(result) == {"nodes_not_checked", "nodes.left_out"}
     assert ReachQuery(to="~default/web$", sources="~^default/client$").run(model).ok is None
@@ -101,7 +102,7 @@ def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Session) -> 
     ],
 )
 def test_the_dashboard_counts_the_nodes_that_were_left_out(
-    model: Session, tmp_path: Path, text: str, severity: Severity
+    model: Cluster, tmp_path: Path, text: str, severity: Severity
 ) -> None:
     file = tmp_path / "network.toml"
     file.write_text(text)
@@ -109,13 +110,13 @@ def test_the_dashboard_counts_the_nodes_that_were_left_out(
     assert finding.severity is severity and finding.title.endswith("nodes not queried")
 
 
-def put_in_doubt(model: Session) -> None:
+def put_in_doubt(model: Cluster) -> None:
     model.cache.put(("replica", "sb"), Replica(model.database("sb"), doubt=DOUBT))
 
 
 @pytest.mark.usefixtures("queried")
 def test_write_reports_what_was_left_out_or_may_be_stale(
-    model: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    model: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     destinations = baseline._destinations
     monkeypatch.setattr(baseline, "_destinations", lambda *args: list(destinations(*args))[:1])
@@ -137,20 +138,20 @@ def test_write_reports_what_was_left_out_or_may_be_stale(
         (Whois("10.16.0.10"), True),
     ],
 )
-def test_a_stale_copy_turns_a_yes_into_unknown(model: Session, query: Query[Result], ok: bool) -> None:
+def test_a_stale_copy_turns_a_yes_into_unknown(model: Cluster, query: Query[Result], ok: bool) -> None:
     assert query.run(model).ok is ok
     put_in_doubt(model)
     result = query.run(model)
     assert result.ok is None and "database.stale" in keys(result)
 
 
-def test_a_pod_gets_no_tick_from_a_stale_copy(model: Session) -> None:
+def test_a_pod_gets_no_tick_from_a_stale_copy(model: Cluster) -> None:
     put_in_doubt(model)
     (row,) = Pods("~^default/client$").run(model).pods
     assert (row.network, row.check) == (Severity.UNKNOWN, "network.stale")
 
 
-def test_a_snapshot_keeps_the_doubt(model: Session, tmp_path: Path) -> None:
+def test_a_snapshot_keeps_the_doubt(model: Cluster, tmp_path: Path) -> None:
     put_in_doubt(model)
     path = tmp_path / "stale.kosnap"
     with write_archive(path) as writer:
@@ -163,7 +164,7 @@ def test_a_snapshot_keeps_the_doubt(model: Session, tmp_path: Path) -> None:
     assert finding.title.endswith(DOUBT)
 
 
-def test_the_junit_report_of_a_stale_copy_does_not_pass(model: Session, tmp_path: Path) -> None:
+def test_the_junit_report_of_a_stale_copy_does_not_pass(model: Cluster, tmp_path: Path) -> None:
     report = tmp_path / "report.xml"
     put_in_doubt(model)
     Check(tests=TO_SERVER, junit=str(report)).run(model)
@@ -171,13 +172,13 @@ def test_the_junit_report_of_a_stale_copy_does_not_pass(model: Session, tmp_path
 
 
 @pytest.mark.usefixtures("queried")
-def test_the_grid_has_no_yes_through_a_node_that_was_left_out(model: Session) -> None:
+def test_the_grid_has_no_yes_through_a_node_that_was_left_out(model: Cluster) -> None:
     result = ReachQuery(to="~kube-dns$", sources="~^default/client$").run(model)
     assert cell_piece(result.columns[0].cells("pod")["default/client"]) == ("allowed", "dim")
     assert result.services[0].groups["default/client"].only_ovn == 1
 
 
-def without_port(port: str) -> Session:
+def without_port(port: str) -> Cluster:
     return changed_model(("sb", "Port_Binding", port, {"logical_port": "gone"}))
 
 
@@ -212,7 +213,7 @@ def test_an_endpoint_without_a_port_has_a_next_step() -> None:
 
 @pytest.mark.parametrize(("method", "name"), [("list", "networkpolicies"), ("database", "nb")])
 def test_reach_reports_a_failed_comparison(
-    model: Session, monkeypatch: pytest.MonkeyPatch, method: str, name: str
+    model: Cluster, monkeypatch: pytest.MonkeyPatch, method: str, name: str
 ) -> None:
     read = getattr(model.source.uncached, method)
 
@@ -227,7 +228,7 @@ def test_reach_reports_a_failed_comparison(
     )
 
 
-def test_cancelled_pods_are_not_called_unreadable(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cancelled_pods_are_not_called_unreadable(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupt(_: object, cancel: Cancel, **__: object) -> None:
         cancel.cancel()
         raise RequestCancelledError("Stopped.")

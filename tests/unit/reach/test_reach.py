@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.paths.reach import reachability as tracing
@@ -27,17 +27,17 @@ from tests.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     found = open_model()
     yield found
     found.close()
 
 
-def reached(model: Session, words: str) -> dict[str, Reach]:
+def reached(model: Cluster, words: str) -> dict[str, Reach]:
     return {one.source.key: one for one in reach(model, parse_words(["everybody", *words.split()]))}
 
 
-def test_a_policy_lets_one_in_and_names_itself_to_the_others(model: Session) -> None:
+def test_a_policy_lets_one_in_and_names_itself_to_the_others(model: Cluster) -> None:
     found = reached(model, "prod/api-6b9f7 tcp 80")
     assert found["default/client"].reached is True
     assert found["default/server"].reached is False
@@ -50,14 +50,14 @@ def test_a_policy_lets_one_in_and_names_itself_to_the_others(model: Session) -> 
     )
 
 
-def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(model: Session) -> None:
+def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(model: Cluster) -> None:
     found = reached(model, "default/multi-peer@net1 icmp")
     assert found["default/multi"].reached is True and found["default/client"].reached is None
     result = trace_request(model, parse_words(["default/multi", "10.20.0.6", "icmp"]))
     assert result.plan.source.key.startswith("default/multi@net1") and result.explained.arrives
 
 
-def test_a_missing_policy_for_the_pods_of_a_node_is_named(model: Session) -> None:
+def test_a_missing_policy_for_the_pods_of_a_node_is_named(model: Cluster) -> None:
     match = "ip4.src == $ovn.default.kube.ovn.worker_ip4"
     rows = model.rows("sb", "Logical_Flow", ("_uuid", "match")).value
     (policy,) = (str(row["_uuid"]) for row in rows if row["match"] == match)
@@ -91,7 +91,7 @@ def test_a_pod_that_its_port_group_lacks_is_named() -> None:
 
 
 @pytest.mark.parametrize(("hop", "verdict"), [("100.64.0.2", "left"), ("100.64.0.99", "partly")])
-def test_a_route_with_several_next_hops_is_judged_by_all(model: Session, hop: str, verdict: str) -> None:
+def test_a_route_with_several_next_hops_is_judged_by_all(model: Cluster, hop: str, verdict: str) -> None:
     """The policy for pods of a node selects between two next hops."""
     flows = {str(row["match"]): row for row in model.rows("sb", "Logical_Flow").value}
 
@@ -125,7 +125,7 @@ def test_a_route_with_several_next_hops_is_judged_by_all(model: Session, hop: st
         assert "The route has 2 ECMP next hops; the trace shows one." in explained.notes
 
 
-def test_every_endpoint_of_a_service_counts(model: Session) -> None:
+def test_every_endpoint_of_a_service_counts(model: Cluster) -> None:
     found = reached(model, "svc/default/web tcp 80")
     assert found["default/server"].reached is True and found["default/server"].tried == 3
     partly = found["default/dhcp-pod"]
@@ -152,14 +152,14 @@ def test_a_source_without_a_port_does_not_end_the_others() -> None:
     ],
 )
 def test_sources_that_are_alike_are_told_as_if_traced(
-    model: Session, packet: str, monkeypatch: pytest.MonkeyPatch
+    model: Cluster, packet: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     each = reached(model, packet)
     monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
     assert reached(model, packet) == each
 
 
-def test_a_gateway_may_translate_only_some(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_gateway_may_translate_only_some(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     pod = model.source.get(PODS, "default", "client")
     rules = [NatRule("POSTROUTING", {"-s": "10.16.0.0/28"}, "SNAT", ("203.0.113.9",))]
     monkeypatch.setattr(gateway, "gateway_behind", lambda *_: ("VpcNatGateway", pod))
@@ -182,14 +182,14 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     assert seen.cause is not None and seen.cause.path == "ns/b"
 
 
-def test_what_is_outside_is_not_judged_by_what_answers_there(model: Session) -> None:
+def test_what_is_outside_is_not_judged_by_what_answers_there(model: Cluster) -> None:
     found = reached(model, "8.8.8.8 icmp")
     assert found["default/client"].reached is None and found["default/client"].key == "leaves"
     assert found["default/web-0"].reached is None and "203.0.113.1" in found["default/web-0"].why
     assert found["vpc2/tenant-a"].reached is False
 
 
-def test_it_stops_when_told_and_needs_somebody(model: Session) -> None:
+def test_it_stops_when_told_and_needs_somebody(model: Cluster) -> None:
     cancel = Cancel()
     request = parse_words(["everybody", "default/server", "icmp"])
     seen: list[tuple[int, int]] = []
@@ -246,7 +246,7 @@ def test_sources_have_the_names_of_the_list_of_pods(capsys: pytest.CaptureFixtur
         ("default/underlay", "default/web-0", "no_mac"),
     ],
 )
-def test_each_reason_has_a_key(model: Session, source: str, destination: str, key: str) -> None:
+def test_each_reason_has_a_key(model: Cluster, source: str, destination: str, key: str) -> None:
     assert reached(model, f"{destination} tcp 80")[source].key == key
 
 
@@ -263,7 +263,7 @@ def test_a_trace_without_a_packet_has_a_key_too(capsys: pytest.CaptureFixture[st
     assert json.loads(capsys.readouterr().out)["reason"] == "no_mac"
 
 
-def test_one_reason_is_one_sentence_for_all(model: Session, capsys: pytest.CaptureFixture[str]) -> None:
+def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
     found = reached(model, "fd00:10:96::64 tcp 80")
     without = {one.why for one in found.values() if not one.source.ip(6)}
     assert without == {"The sender has no address in the same IP family as svc/default/web (fd00:10:96::64)."}

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
 from ko_tui.backend.access.snapshot.source import SnapshotSource, open_snapshot
 from ko_tui.backend.access.source import PODS, SERVICES, NotInSnapshotError
@@ -136,7 +136,7 @@ def test_force_replaces_files_only(tmp_path: Path) -> None:
     os.mkfifo(pipe)
     assert main([ON_MODEL, "snapshot", "save", "--force", str(pipe)]) == 2
     with pytest.raises(UsageError, match="not a regular file"):
-        backup(Session(open_snapshot(MODEL_FILE)), "nb", pipe, force=True)
+        backup(Cluster(open_snapshot(MODEL_FILE)), "nb", pipe, force=True)
     assert pipe.is_fifo()
 
 
@@ -177,7 +177,7 @@ def test_the_model_shows_why_a_port_has_no_node(capfd: pytest.CaptureFixture[str
     assert capfd.readouterr().out.strip() == ""
     assert main([*find, "external_ids:iface-id=web-0.default"]) == 0
     assert capfd.readouterr().out.count("_uuid") == 1
-    session = Session(open_snapshot(MODEL_FILE))
+    session = Cluster(open_snapshot(MODEL_FILE))
     logs = read_daemon_logs(session, "kube-ovn-worker2")
     session.close()
     released = next(line for line in logs["ovn-controller"] if "Releasing lport tenant-b.vpc2" in line.text)

@@ -8,9 +8,10 @@ from uuid import uuid4
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
@@ -21,13 +22,13 @@ from tests.saved import uncached
 
 
 @pytest.fixture
-def session() -> Iterator[Session]:
+def session() -> Iterator[Cluster]:
     opened = open_session(SessionOptions(snapshot=REAL_FILE))
     yield opened
     opened.close()
 
 
-def insert(session: Session, table: str, **columns: Any) -> None:
+def insert(session: Cluster, table: str, **columns: Any) -> None:
     source = uncached(session)
     source._databases["sb"] = source.database("sb").changed([(table, str(uuid4()), columns)])
     session.cache.forget()
@@ -38,7 +39,7 @@ def insert(session: Session, table: str, **columns: Any) -> None:
     [("10.16.0.1", False, 1), ("10.16.0.1", True, 0), ("10.16.0.250", False, 0), ("100.64.0.1", False, 0)],
 )
 def test_a_health_check_from_the_gateway(
-    session: Session, address: str, has_router_mac: bool, count: int
+    session: Cluster, address: str, has_router_mac: bool, count: int
 ) -> None:
     ports = port_bindings(session).ports
     gateway = ports["ovn-cluster-ovn-default"]

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.drops.counters import read_drop_counters
 from ko_tui.backend.commands.drops.query import DropsResult
@@ -45,7 +45,7 @@ class Worker:
     """The model with the kernel datapath, in which one node prints these devices and routes."""
 
     def __init__(self, state: str = "healthy", routes: str = CONNECTED, route_found: str = "") -> None:
-        self.session: Session = model_in_kernel()
+        self.session: Cluster = model_in_kernel()
         self.commands: list[str] = []
         self._outputs = {"ip addr show": links(state), "ip -4 route show": routes, "ip -j route": route_found}
         self._saved_run = self.session.run

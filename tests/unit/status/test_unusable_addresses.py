@@ -9,10 +9,11 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import PODS, Resource
 from ko_tui.backend.commands.inventory.pod_network import pod_network
@@ -23,7 +24,7 @@ from tests.causes.files import SNAPSHOT
 
 
 @pytest.fixture(scope="module")
-def session() -> Iterator[Session]:
+def session() -> Iterator[Cluster]:
     with closing(open_session(SessionOptions(snapshot=str(SNAPSHOT)))) as opened:
         yield opened
 
@@ -41,18 +42,18 @@ def annotate_pods(monkeypatch: pytest.MonkeyPatch, **values: str) -> None:
     monkeypatch.setattr(SnapshotSource, "get", get)
 
 
-def steps(session: Session, pod: str) -> list[Finding]:
+def steps(session: Cluster, pod: str) -> list[Finding]:
     return pod_network(session, find_destination(session, pod, "default")).checks
 
 
-def test_a_pod_with_the_address_of_its_gateway(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_pod_with_the_address_of_its_gateway(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     annotate_pods(monkeypatch, ip_address="10.17.0.1")
     (cause,) = (step for step in steps(session, "priv/fills") if step.severity not in PASSED)
     assert (cause.key, cause.facts["name"], cause.facts["subnet"]) == ("pod.range", "10.17.0.1", "priv-net")
     assert "kube-ovn-cni" not in cause.next_step
 
 
-def test_an_address_from_a_pool_of_another_subnet(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_address_from_a_pool_of_another_subnet(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     annotate_pods(monkeypatch, logical_switch="ovn-default")
     cause = steps(session, "priv/fills")[-1]
     assert (cause.key, cause.facts) == (
@@ -61,7 +62,7 @@ def test_an_address_from_a_pool_of_another_subnet(session: Session, monkeypatch:
     )
 
 
-def test_a_full_pool_of_another_subnet(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_pool_of_another_subnet(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     annotate_pods(monkeypatch, logical_switch="ovn-default")
     pod = Pod(session.source.get(PODS, "default", "pool-full"))
     cause = find_refusal(session, pod, "NoAvailableAddress", str)
@@ -80,5 +81,5 @@ def test_a_full_pool_of_another_subnet(session: Session, monkeypatch: pytest.Mon
         ("default/pool-full", ["pod.node", "pod.subnet", "pod.pool"]),
     ],
 )
-def test_a_subnet_that_is_the_cause_is_not_ok(session: Session, pod: str, keys: list[str]) -> None:
+def test_a_subnet_that_is_the_cause_is_not_ok(session: Cluster, pod: str, keys: list[str]) -> None:
     assert [step.key for step in steps(session, pod)][: len(keys)] == keys

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.paths.diagnosis.next_steps import steps_by_flows
@@ -26,7 +26,7 @@ from tests.saved import MODEL_COMMAND, MODEL_FILE, open_model
 
 
 @pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     session = open_model()
     session.inventory()
     yield session
@@ -46,7 +46,7 @@ def next_steps(plan: TracePlan, flows: ExplainedTrace, facts: Model | None = Non
     return [step.text for step in steps_by_flows(plan.traced(flows), ObjectNames(), facts or Model(None))]
 
 
-def traced(session: Session, line: str) -> TraceResult:
+def traced(session: Cluster, line: str) -> TraceResult:
     return trace_request(session, parse_line(line))
 
 
@@ -79,12 +79,12 @@ def traced(session: Session, line: str) -> TraceResult:
         ("vpc2/tenant-a 8.8.8.8 icmp", ["routes for 8.8.8.8: kubectl ko nbctl lr-route-list vpc2"]),
     ],
 )  # fmt: skip
-def test_where_to_look_now(model: Session, line: str, words: list[str]) -> None:
+def test_where_to_look_now(model: Cluster, line: str, words: list[str]) -> None:
     steps = traced(model, line).explained.next_steps
     assert steps and all(word in steps[0] for word in words), steps
 
 
-def test_nobody_replies_to_all(model: Session) -> None:
+def test_nobody_replies_to_all(model: Cluster) -> None:
     group = traced(model, "default/client 224.0.0.5 udp 99")
     assert group.explained.arrives and check_return_path(model, group) is None
     request = traced(model, "default/client 255.255.255.255 udp 67")
@@ -92,7 +92,7 @@ def test_nobody_replies_to_all(model: Session) -> None:
     assert request.explained.verdict is Verdict.UNKNOWN and check_return_path(model, request) is None
 
 
-def test_port_security_names_the_annotation_of_the_nic(model: Session) -> None:
+def test_port_security_names_the_annotation_of_the_nic(model: Cluster) -> None:
     steps = traced(
         model, "default/multi@net1.default.ovn 10.20.0.6 icmp src-ip=10.20.0.99"
     ).explained.next_steps
@@ -104,7 +104,7 @@ def test_port_security_names_the_annotation_of_the_nic(model: Session) -> None:
     ("masquerades", "words"), [(True, "natOutgoing rules"), (False, "replies need a route"), (None, "when")]
 )
 def test_the_node_is_asked_by_what_the_subnet_does(
-    model: Session, masquerades: bool | None, words: str
+    model: Cluster, masquerades: bool | None, words: str
 ) -> None:
     result = traced(model, "default/client 8.8.8.8 icmp")
     steps = next_steps(result.plan, result.flows, with_nat_outgoing(masquerades))
@@ -116,7 +116,7 @@ def test_the_node_is_asked_by_what_the_subnet_does(
     [("pod", True, True), ("pod", False, False), ("pod", None, None), ("node", True, None)],
 )
 def test_the_verdict_states_nat_outgoing_if_it_applies(
-    model: Session, kind: str, in_subnet: bool | None, in_verdict: bool | None
+    model: Cluster, kind: str, in_subnet: bool | None, in_verdict: bool | None
 ) -> None:
     result = traced(model, "client 8.8.8.8")
     plan = replace(result.plan, source=replace(result.plan.source, kind=kind))
@@ -128,20 +128,20 @@ def test_the_verdict_states_nat_outgoing_if_it_applies(
     assert ("natOutgoing" in finding.title) == (in_verdict is not None)
 
 
-def test_a_capture_names_the_nic(model: Session) -> None:
+def test_a_capture_names_the_nic(model: Cluster) -> None:
     line = "default/multi@net1.default.ovn default/multi-peer@net1.default.ovn tcp 80"
     steps = traced(model, line).explained.next_steps
     assert f"{MODEL_COMMAND} tcpdump default/multi-peer@net1.default.ovn)" in steps[0]
 
 
-def test_a_policy_whose_name_is_not_told_is_not_guessed(model: Session) -> None:
+def test_a_policy_whose_name_is_not_told_is_not_guessed(model: Cluster) -> None:
     plan = prepare_trace(model, parse_line("default/client prod/api-6b9f7 tcp 8080"))
     text = ending("egress", "net", "ls_out_acl", "outport == @a.b.prod && ip", 3000)
     steps = next_steps(plan, explain_trace(parse(text)))
     assert "kubectl get networkpolicy -n prod" in steps[0]
 
 
-def test_nothing_is_said_where_ovn_answers(model: Session) -> None:
+def test_nothing_is_said_where_ovn_answers(model: Cluster) -> None:
     assert traced(model, "default/client 10.16.0.1 icmp").explained.next_steps == []
 
 
@@ -162,7 +162,7 @@ def test_nothing_is_said_where_ovn_answers(model: Session) -> None:
         ("10.16.0.10 tcp 80", "default/client is both sender and receiver"),
     ],
 )
-def test_the_headline_names_the_addresses(model: Session, line: str, words: str) -> None:
+def test_the_headline_names_the_addresses(model: Cluster, line: str, words: str) -> None:
     assert words in traced(model, f"default/client {line}").explained.headline
 
 
@@ -173,7 +173,7 @@ def test_the_headline_names_the_addresses(model: Session, line: str, words: str)
         ("default/dhcp-pod 224.0.0.5 udp 9", "lr_in_ip_input: multicast relay is off"),
     ],
 )
-def test_what_a_router_drops_has_its_reason(model: Session, line: str, words: str) -> None:
+def test_what_a_router_drops_has_its_reason(model: Cluster, line: str, words: str) -> None:
     assert words in traced(model, line).explained.headline
 
 
@@ -191,14 +191,14 @@ def test_each_drop_of_a_router_by_its_match(match: str, words: str) -> None:
     assert words in explain_trace(parse(ending("ingress", "r", "lr_in_ip_input", match, 50))).headline
 
 
-def test_a_given_endpoint_is_the_destination_from_then_on(model: Session) -> None:
+def test_a_given_endpoint_is_the_destination_from_then_on(model: Cluster) -> None:
     line = "default/client svc/default/web tcp 80 backend=10.16.0.13:8080"
     hops = traced(model, line).explained.hops
     assert "10.96.0.100:80 -> 10.16.0.13:8080" in hops[1].note
     assert hops[2].note == "next hop 10.16.0.13"
 
 
-def test_the_headline_names_the_next_hop_that_is_asked_for(model: Session) -> None:
+def test_the_headline_names_the_next_hop_that_is_asked_for(model: Cluster) -> None:
     explained = traced(model, "default/web-0 8.8.8.8 icmp").explained
     assert "assuming that next hop 203.0.113.1 replies to ARP" in explained.headline
     assert "203.0.113.1 is unknown" in explained.hops[-1].note
@@ -244,7 +244,7 @@ def test_a_headline_without_a_packet_has_the_plain_reason() -> None:
         ("default/client 8.8.8.8 icmp src-mac=02:00:00:00:00:01", "not that of default/client (00:00:00:99"),
     ],
 )
-def test_what_is_odd_about_the_packet_is_told_first_and_once(model: Session, line: str, words: str) -> None:
+def test_what_is_odd_about_the_packet_is_told_first_and_once(model: Cluster, line: str, words: str) -> None:
     explained = traced(model, line).explained
     told = [explained.headline, *explained.notes]
     assert words in " ".join(told[:2]) and sum(words in text for text in told) == 1, told
@@ -262,24 +262,24 @@ def test_what_is_odd_about_the_packet_is_told_first_and_once(model: Session, lin
         "default/multi@net1 default/multi-peer@net1 icmp",
     ],
 )
-def test_of_a_usual_packet_nothing_odd_is_told(model: Session, line: str) -> None:
+def test_of_a_usual_packet_nothing_odd_is_told(model: Cluster, line: str) -> None:
     result = traced(model, line)
     assert result.diagnosis.is_by_flows
     assert {note.key for note in result.diagnosis.notes} <= ENDPOINT_NOTES
     assert not any("ip route get" in note for note in result.explained.notes)
 
 
-def test_a_random_endpoint_says_of_how_many_and_how_to_choose(model: Session) -> None:
+def test_a_random_endpoint_says_of_how_many_and_how_to_choose(model: Cluster) -> None:
     notes = traced(model, "default/client svc/kube-system/kube-dns udp 53").explained.notes
     assert "Endpoint 10.16.0.4 picked at random from 2. Choose another with --backend." in notes
 
 
-def test_dropped_copies_are_counted_by_reason(model: Session) -> None:
+def test_dropped_copies_are_counted_by_reason(model: Cluster) -> None:
     notes = traced(model, "default/client 224.0.0.251 udp 5353").explained.notes
     assert any("1 in ls_out_acl (blocked by NetworkPolicy prod/np1), 1 in ls_in_l2_lkup" in n for n in notes)
 
 
-def test_a_port_that_a_service_has_not_is_told(model: Session) -> None:
+def test_a_port_that_a_service_has_not_is_told(model: Cluster) -> None:
     for line, told in (("svc/kube-system/kube-dns tcp 80", True), ("svc/kube-system/kube-dns tcp 53", False)):
         explained = traced(model, f"default/client {line}").explained
         assert ("has no port tcp 80. Its ports: udp 53, tcp 53" in explained.headline) is told
@@ -311,7 +311,7 @@ ENDINGS = {
 
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("case", ENDINGS)
-def test_every_ending_has_its_place(model: Session, case: str, lang: str) -> None:
+def test_every_ending_has_its_place(model: Cluster, case: str, lang: str) -> None:
     text, wanted = ENDINGS[case]
     plan = prepare_trace(model, parse_line("default/client default/web-0 tcp 80"))
     explained = explain_trace(parse(text))  # type: ignore[arg-type]
@@ -327,14 +327,14 @@ def test_a_flow_below_all_routes_is_no_route() -> None:
     assert "no route" in explain_trace(parse(none)).headline
 
 
-def test_without_endpoints_there_is_none(model: Session) -> None:
+def test_without_endpoints_there_is_none(model: Cluster) -> None:
     plan = prepare_trace(model, parse_line("default/client default/web-0 tcp 80"))
     bare = replace(plan, source=replace(plan.source, ips=()))
     text = ENDINGS["receiver"][0].replace("egress", "ingress").replace("ls_out", "ls_in")
     assert next_steps(bare, explain_trace(parse(text))) == []
 
 
-def test_a_ping_of_a_service_names_its_own_ports(model: Session) -> None:
+def test_a_ping_of_a_service_names_its_own_ports(model: Cluster) -> None:
     explained = traced(model, "default/client svc/kube-system/kube-dns icmp").explained
     assert "Trace one of its ports: udp 53, tcp 53, tcp 9153." in explained.headline
 
@@ -356,7 +356,7 @@ def test_a_load_balancer_that_rejects_is_no_acl() -> None:
     ],
 )
 def test_a_refused_packet_has_the_command_that_finds_a_repair(
-    model: Session, line: str, command: str
+    model: Cluster, line: str, command: str
 ) -> None:
     steps = traced(model, line).explained.next_steps
     assert [step.endswith(command) for step in steps if " fix " in step] == [True] * bool(command)

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import service_endpoint
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.names.lookup import find_endpoint
@@ -32,14 +33,14 @@ def archive_member(name: str) -> bytes:
 
 
 @pytest.fixture(scope="module")
-def whole() -> Iterator[Session]:
+def whole() -> Iterator[Cluster]:
     opened = open_model()
     yield opened
     opened.close()
 
 
 @pytest.fixture(scope="module")
-def alone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Session]:
+def alone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     file = tmp_path_factory.mktemp("southbound") / "ovnsb.db"
     file.write_bytes(archive_member("db/sb.db"))
     opened = open_session(SessionOptions(snapshot=str(file)))
@@ -47,7 +48,7 @@ def alone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Session]:
     opened.close()
 
 
-def test_the_ports_are_those_that_kubernetes_names(whole: Session, alone: Session) -> None:
+def test_the_ports_are_those_that_kubernetes_names(whole: Cluster, alone: Cluster) -> None:
     theirs = {e.key: e for e in whole.inventory().endpoints if e.lsp}
     found = alone.inventory()
     assert not found.complete and "no Kubernetes objects" in found.problems[0]
@@ -72,7 +73,7 @@ def test_the_ports_are_those_that_kubernetes_names(whole: Session, alone: Sessio
         "prod/db-0 default/web-0 tcp 5432",
     ],
 )
-def test_a_trace_is_the_same(whole: Session, alone: Session, line: str) -> None:
+def test_a_trace_is_the_same(whole: Cluster, alone: Cluster, line: str) -> None:
     made = [trace_request(session, parse_line(line)) for session in (whole, alone)]
     if "node//" in line:  # a node has other addresses here: those of its port
         assert {m.explained.verdict for m in made} == {made[0].explained.verdict}
@@ -84,12 +85,12 @@ def test_a_trace_is_the_same(whole: Session, alone: Session, line: str) -> None:
     assert stages[0] == stages[1]
 
 
-def test_a_port_goes_by_its_own_name_too(alone: Session) -> None:
+def test_a_port_goes_by_its_own_name_too(alone: Cluster) -> None:
     assert find_endpoint(alone, "server.default", "default").key == "default/server"
     assert find_endpoint(alone, "client", "default").key == "default/client"
 
 
-def test_what_is_not_there_is_said(alone: Session, tmp_path: Path) -> None:
+def test_what_is_not_there_is_said(alone: Cluster, tmp_path: Path) -> None:
     with pytest.raises(KoError, match="No port of this database belongs to 'default/nobody'"):
         prepare_trace(alone, parse_line("default/nobody 8.8.8.8 icmp"))
     with pytest.raises(NotInSnapshotError) as met:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
@@ -18,13 +18,13 @@ from tests.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     found = open_model()
     yield found
     found.close()
 
 
-def compared(model: Session, *lines: str) -> TraceComparison:
+def compared(model: Cluster, *lines: str) -> TraceComparison:
     a, b = (trace_request(model, parse_line(line)).explained for line in lines)
     return compare(a, b)
 
@@ -42,12 +42,12 @@ def compared(model: Session, *lines: str) -> TraceComparison:
          "ls_in_apply_port_sec"),
     ],
 )  # fmt: skip
-def test_where_two_packets_part(model: Session, a: str, b: str, stage: str) -> None:
+def test_where_two_packets_part(model: Cluster, a: str, b: str, stage: str) -> None:
     parts = compared(model, a, b).divergence
     assert (parts.stage.stage.name if parts else "") == stage
 
 
-def test_every_stage_of_both_is_in_it_once_and_in_order(model: Session) -> None:
+def test_every_stage_of_both_is_in_it_once_and_in_order(model: Cluster) -> None:
     found = compared(
         model, "default/client svc/kube-system/kube-dns udp 53", "vpc2/tenant-a vpc2/tenant-b icmp"
     )
@@ -56,7 +56,7 @@ def test_every_stage_of_both_is_in_it_once_and_in_order(model: Session) -> None:
 
 
 @pytest.mark.parametrize("lang", ["en", "zh"])
-def test_the_difference_names_both_flows_and_folds_what_is_alike(model: Session, lang: str) -> None:
+def test_the_difference_names_both_flows_and_folds_what_is_alike(model: Cluster, lang: str) -> None:
     found = compared(model, "default/client prod/api-6b9f7 tcp 80", "default/server prod/api-6b9f7 tcp 80")
     said = list(comparison_rows(found))
     at = next(number for number, row in enumerate(said) if row.kind == "stage" and "ls_out_acl" in row.text)
@@ -68,7 +68,7 @@ def test_the_difference_names_both_flows_and_folds_what_is_alike(model: Session,
     assert len(said) < len(found.pairs)
 
 
-def test_a_stage_of_one_packet_alone_begins_no_group(model: Session) -> None:
+def test_a_stage_of_one_packet_alone_begins_no_group(model: Cluster) -> None:
     line = "svc/default/web tcp 80 backend=10.16.0.13:8080"
     found = compared(model, f"default/multi-peer@net1 {line}", f"default/client {line}")
     groups = [row.text for row in comparison_rows(found) if row.kind == "group"]

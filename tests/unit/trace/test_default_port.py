@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.errors import UsageError
@@ -15,7 +15,7 @@ from tests.saved import open_model
 
 
 @pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     session = open_model()
     yield session
     session.close()
@@ -36,7 +36,7 @@ def model() -> Iterator[Session]:
         ("server", "icmp", 0),
     ],
 )
-def test_every_way_to_enter_a_connection(model: Session, words: str, protocol: str, port: int) -> None:
+def test_every_way_to_enter_a_connection(model: Cluster, words: str, protocol: str, port: int) -> None:
     args = ["client", *words.split()]
     in_shell = parse_words(args)
     in_form = request_of(dict(zip(("source", "destination", "protocol", "port"), args, strict=False)))
@@ -48,6 +48,6 @@ def test_every_way_to_enter_a_connection(model: Session, words: str, protocol: s
 @pytest.mark.parametrize(
     "words", ["8.8.8.8 udp", "server tcp", "web udp", "web:ssh", "server:httpx", "web tcp 0"]
 )
-def test_a_port_is_not_guessed(model: Session, words: str) -> None:
+def test_a_port_is_not_guessed(model: Cluster, words: str) -> None:
     with pytest.raises(UsageError, match="port"):
         prepare_trace(model, parse_line(f"client {words}"))

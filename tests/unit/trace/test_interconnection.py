@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, in_context, open_session
+from ko_tui.backend.access.session import in_context, open_session
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -19,7 +20,7 @@ from tests.support.interconnection import CONFIG, FIXTURES, zones
 __all__ = ["zones"]
 
 
-def traced(zones: Path, line: str, other: str | Path = "az2-sb.db") -> tuple[Session, TraceResult]:
+def traced(zones: Path, line: str, other: str | Path = "az2-sb.db") -> tuple[Cluster, TraceResult]:
     session = open_session(
         SessionOptions(snapshot=str(zones / "az1-sb.db"), continue_in=str(zones / other) if other else "")
     )

@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import prepare_trace
@@ -22,7 +23,7 @@ from tests.saved import MODEL_FILE, open_model
 VIP = "default/client 10.16.0.50 tcp 80"
 
 
-def with_vip(parent: list[Any] | str) -> Session:
+def with_vip(parent: list[Any] | str) -> Cluster:
     """Make a Kube-OVN Vip of a port: 10.16.0.50 for web-0 and web-1."""
     options = ["map", [["virtual-ip", "10.16.0.50"], ["virtual-parents", "web-0.default,web-1.default"]]]
     columns = {"type": "virtual", "mac": ["set", []], "options": options, "virtual_parent": parent}

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.backend.paths.trace.request import parse_line
@@ -15,17 +15,17 @@ from tests.saved import open_model, uncached
 
 
 @pytest.fixture
-def model() -> Session:
+def model() -> Cluster:
     return open_model()
 
 
-def go_live(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def go_live(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """Make a saved cluster look live, and fail at any request to it."""
 
     def refuse(*arguments: Any, **_options: Any) -> None:
         pytest.fail(f"a request: {arguments}")
 
-    monkeypatch.setattr(Session, "live", True)
+    monkeypatch.setattr(Cluster, "live", True)
     for name in ("get", "list", "exec"):
         monkeypatch.setattr(type(uncached(session)), name, refuse)
 
@@ -43,7 +43,7 @@ def go_live(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     ],
 )
 def test_a_changed_field_needs_no_request(
-    model: Session, monkeypatch: pytest.MonkeyPatch, ends: str, packet: str
+    model: Cluster, monkeypatch: pytest.MonkeyPatch, ends: str, packet: str
 ) -> None:
     first = prepare_trace(model, parse_line(f"{ends} tcp 1"))
     request = parse_line(f"{ends} {packet}")
@@ -59,13 +59,13 @@ def test_a_changed_field_needs_no_request(
 
 
 @pytest.mark.parametrize("other", ["default/server prod/api tcp 80", "default/client prod/api arp request"])
-def test_other_ends_or_another_next_hop_are_looked_up(model: Session, other: str) -> None:
+def test_other_ends_or_another_next_hop_are_looked_up(model: Cluster, other: str) -> None:
     assert not can_adapt(
         prepare_trace(model, parse_line("default/client prod/api tcp 80")), parse_line(other)
     )
 
 
-def test_flows_are_not_read_for_a_preview(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_flows_are_not_read_for_a_preview(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = prepare_trace(model, parse_line("default/client prod/api tcp 80"))
     go_live(model, monkeypatch)
     assert trace_by_flows(model, plan) is None

@@ -7,7 +7,7 @@ from functools import cache
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.service import with_endpoint
@@ -42,11 +42,11 @@ def recorded(name: str, version: str = NEW) -> Rail:
 
 
 @pytest.fixture(scope="module")
-def model() -> Session:
+def model() -> Cluster:
     return open_model()
 
 
-def traced(session: Session, line: str) -> TraceResult:
+def traced(session: Cluster, line: str) -> TraceResult:
     return trace_request(session, parse_line(line))
 
 
@@ -178,43 +178,43 @@ def test_every_bit_has_words_for_both_values() -> None:
     "line",
     ["default/server prod/api tcp 80", "default/client svc/web tcp 80", "default/client 8.8.8.8 udp 53"],
 )
-def test_a_usual_path_fits_80x24(model: Session, line: str) -> None:
+def test_a_usual_path_fits_80x24(model: Cluster, line: str) -> None:
     result = traced(model, line)
     rows = make_rail(result.whole).rows(Weight.MAJOR)
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 
-def test_the_tunnel_is_before_the_egress_pipeline_of_the_receiver(model: Session) -> None:
+def test_the_tunnel_is_before_the_egress_pipeline_of_the_receiver(model: Cluster) -> None:
     rail = make_rail(traced(model, "default/server prod/api tcp 80").whole)
     (index,) = filter(rail.crosses_tunnel, rail.path)
     assert (rail.stages[index].stage.name, rail.stages[index].node) == ("ls_out_pre_acl", "kube-ovn-worker2")
 
 
-def test_a_wrong_route_opens_on_the_routing_stage(model: Session) -> None:
+def test_a_wrong_route_opens_on_the_routing_stage(model: Cluster) -> None:
     rail = make_rail(traced(model, "default/web-0 svc/kube-system/kube-dns udp 53").whole)
     assert rail.stages[rail.deciding_stage()].stage.name == "lr_in_ip_routing"
 
 
-def test_the_sender_is_the_last_endpoint_of_its_service(model: Session) -> None:
+def test_the_sender_is_the_last_endpoint_of_its_service(model: Cluster) -> None:
     result = traced(model, "default/client svc/web tcp 80")
     assert [choice.pod for choice in result.choices] == ["default/web-0", "default/web-1", "default/client"]
     assert result.shown_endpoint(result.choices) is result.choices[0]
 
 
-def test_a_picked_endpoint_is_reached_through_the_load_balancer(model: Session) -> None:
+def test_a_picked_endpoint_is_reached_through_the_load_balancer(model: Cluster) -> None:
     result = with_endpoint(model, traced(model, "default/client svc/web tcp 80"), "10.16.0.13:8080")
     rail = make_rail(result.whole)
     assert rail.stages[rail.deciding_stage()].stage.name == "ls_in_lb"
     assert result.explained.trace.outputs == ["web-1.default"]
 
 
-def test_good_news_is_not_a_warning(model: Session) -> None:
+def test_good_news_is_not_a_warning(model: Cluster) -> None:
     explained = traced(model, "default/client svc/web tcp 80").explained
     assert all(isinstance(note, Remark) for note in explained.notes)
     assert {tone for line in note_lines(explained) for _, tone in line} == {"dim"}
 
 
-def test_a_packet_that_waits_for_arp_is_followed_to_its_end(model: Session) -> None:
+def test_a_packet_that_waits_for_arp_is_followed_to_its_end(model: Cluster) -> None:
     result = traced(model, "default/dhcp-pod 8.8.8.8 tcp 80")
     rail = make_rail(result.whole)
     last = rail.stages[rail.path[-1]]
@@ -223,7 +223,7 @@ def test_a_packet_that_waits_for_arp_is_followed_to_its_end(model: Session) -> N
     assert result.works is None
 
 
-def test_no_reply_is_assumed_of_an_address_that_no_pod_has(model: Session) -> None:
+def test_no_reply_is_assumed_of_an_address_that_no_pod_has(model: Cluster) -> None:
     assert traced(model, "default/client 10.17.9.9 icmp").explained.resumed is None
 
 
@@ -246,13 +246,13 @@ def test_an_acl_reads_its_hint_first() -> None:
 @pytest.mark.parametrize(
     "line", ["default/dhcp-pod 8.8.8.8 tcp 53", "default/web-0 svc/kube-system/kube-dns udp 53"]
 )
-def test_a_path_with_a_long_verdict_fits_80x24_without_its_routine_rows(model: Session, line: str) -> None:
+def test_a_path_with_a_long_verdict_fits_80x24_without_its_routine_rows(model: Cluster, line: str) -> None:
     result = traced(model, line)
     rows = make_rail(result.whole).rows(Weight.CRUCIAL)
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 
-def test_a_packet_from_outside_has_the_node_of_its_receiver(model: Session) -> None:
+def test_a_packet_from_outside_has_the_node_of_its_receiver(model: Cluster) -> None:
     rail = make_rail(traced(model, "203.0.113.1 203.0.113.10 tcp 8080").whole)
     assert rail.stages[rail.path[-1]].node == "kube-ovn-worker2"
 
@@ -267,7 +267,7 @@ def test_a_packet_from_outside_has_the_node_of_its_receiver(model: Session) -> N
 )
 @pytest.mark.parametrize("least", Weight)
 def test_every_fold_keeps_both_ends_the_tunnels_and_the_deciding_stage(
-    model: Session, line: str, least: Weight
+    model: Cluster, line: str, least: Weight
 ) -> None:
     rail = make_rail(traced(model, line).whole)
     rows = rail.rows(least, {rail.deciding_stage()})

@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import Resource
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.paths.trace.plan import prepare_trace
@@ -36,7 +36,7 @@ def dnat(name: str, address: str, port: int = 80, *, ready: bool = True) -> Kube
 
 
 @pytest.fixture
-def model(monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
+def model(monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     """The saved model, in which the pod default/server is a NAT gateway with two backends for port 80."""
     session = changed_model(("sb", "Port_Binding", "server.default", {"port_security": ["set", []]}))
     saved: Any = uncached(session)._saved
@@ -64,7 +64,7 @@ def model(monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
     session.close()
 
 
-def test_in_from_outside(model: Session) -> None:
+def test_in_from_outside(model: Cluster) -> None:
     result = trace_request(model, parse_line(f"203.0.113.1 {EIP} tcp 80"))
     assert result.plan.source.key == "default/server" and result.plan.packet.ip_dst == "10.16.0.12"
     assert result.plan.reasons[1].why == (
@@ -72,7 +72,7 @@ def test_in_from_outside(model: Session) -> None:
     )
 
 
-def test_an_endpoint_may_be_chosen_without_its_port(model: Session) -> None:
+def test_an_endpoint_may_be_chosen_without_its_port(model: Cluster) -> None:
     plan = prepare_trace(model, parse_line(f"203.0.113.1 {EIP} tcp 80 backend=10.16.0.13"))
     assert (plan.packet.ip_dst, plan.packet.dst_port, plan.warnings) == ("10.16.0.13", 8080, ())
 
@@ -84,12 +84,12 @@ def test_an_endpoint_may_be_chosen_without_its_port(model: Session) -> None:
         (82, "IptablesDnatRule lost covers it, but the gateway lacks its rule: recreate lost."),
     ],
 )
-def test_a_port_without_a_rule(model: Session, port: int, step: str) -> None:
+def test_a_port_without_a_rule(model: Cluster, port: int, step: str) -> None:
     with pytest.raises(NotTraceableError, match=f"has no DNAT rule for {EIP} and this port") as raised:
         prepare_trace(model, parse_line(f"203.0.113.1 {EIP} tcp {port}"))
     assert raised.value.next_step == step
 
 
-def test_rules_that_were_not_saved_give_no_verdict(model: Session) -> None:
+def test_rules_that_were_not_saved_give_no_verdict(model: Cluster) -> None:
     diagnosis = trace_request(model, parse_line(f"203.0.113.1 {EIP} tcp 80")).diagnosis
     assert (diagnosis.verdict, diagnosis.deciding.key) == (Verdict.UNKNOWN, "gateway_unread")

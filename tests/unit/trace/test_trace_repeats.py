@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.diagnosis import node_rules
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.model import TraceResult
@@ -23,17 +23,17 @@ from tests.saved import ON_MODEL
 
 
 @pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     session = model_in_kernel()
     yield session
     session.close()
 
 
-def traced(session: Session, line: str) -> TraceResult:
+def traced(session: Cluster, line: str) -> TraceResult:
     return trace_request(session, parse_line(line))
 
 
-def test_a_service_with_session_affinity_is_reached(model: Session) -> None:
+def test_a_service_with_session_affinity_is_reached(model: Cluster) -> None:
     result = traced(model, "default/client svc/default/sticky tcp 80")
     assert result.explained.verdict is Verdict.DELIVERED
     assert "first packet only selects an endpoint" in result.explained.notes[0]
@@ -74,13 +74,13 @@ def test_a_switch_in_userspace_recirculates_a_packet_a_few_times(
     assert (found["default/client"].reached is True) == (not key)
 
 
-def test_a_trace_that_ends_before_any_endpoint_lists_all_of_them(model: Session) -> None:
+def test_a_trace_that_ends_before_any_endpoint_lists_all_of_them(model: Cluster) -> None:
     explained = traced(model, "default/client svc/default/sticky tcp 80 ttl=1").explained
     assert not explained.arrives and "TTL expired" in explained.headline
     assert len(explained.endpoints) == 2 and all("TTL" in why for why in explained.endpoints.values())
 
 
-def test_affinity_changes_nothing_in_reach(model: Session) -> None:
+def test_affinity_changes_nothing_in_reach(model: Cluster) -> None:
     """sticky has two of the three endpoints of web."""
     found = {
         one.source.key: one for one in reach(model, parse_words(["all", "svc/default/sticky", "tcp", "80"]))
@@ -90,7 +90,7 @@ def test_affinity_changes_nothing_in_reach(model: Session) -> None:
     assert not any("affinity" in one.why for one in found.values())
 
 
-def test_an_endpoint_with_affinity_may_reach_itself(model: Session) -> None:
+def test_an_endpoint_with_affinity_may_reach_itself(model: Cluster) -> None:
     line = "default/web-1 svc/default/sticky tcp 80"
     for backend in ("10.16.0.12:8080", "10.16.0.13:8080"):
         plan = prepare_trace(model, parse_line(line))
@@ -103,7 +103,7 @@ def test_an_endpoint_with_affinity_may_reach_itself(model: Session) -> None:
     [(4, "icmp4.type == 8 ", "icmp4.type == 0 "), (6, "icmp6.type == 128 ", "icmp6.type == 129 ")],
 )
 def test_the_reply_of_a_ping_is_an_echo_reply(
-    model: Session, family: int, request_type: str, reply_type: str
+    model: Cluster, family: int, request_type: str, reply_type: str
 ) -> None:
     result = traced(model, f"default/client default/server icmp family={family}")
     assert request_type in result.plan.packet.microflow()
@@ -113,13 +113,13 @@ def test_the_reply_of_a_ping_is_an_echo_reply(
     assert reply_type in prepare_trace(model, reply_request(model, result)).packet.microflow()
 
 
-def test_a_reply_that_waits_for_a_next_hop_is_not_lost(model: Session) -> None:
+def test_a_reply_that_waits_for_a_next_hop_is_not_lost(model: Cluster) -> None:
     """The router asks for the MAC address of the sender outside first."""
     result = traced(model, "203.0.113.1 203.0.113.10 tcp 8080")
     assert result.explained.verdict is Verdict.DELIVERED and check_return_path(model, result) is None
 
 
-def test_the_sender_as_its_own_endpoint_is_named(model: Session) -> None:
+def test_the_sender_as_its_own_endpoint_is_named(model: Cluster) -> None:
     """A load balancer with several endpoints chose the sender."""
     result = run_trace(
         model,

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
@@ -18,14 +18,14 @@ from tests.saved import open_model
 
 
 @pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     session = open_model()
     session.inventory()
     yield session
     session.close()
 
 
-def traced(session: Session, line: str) -> ExplainedTrace:
+def traced(session: Cluster, line: str) -> ExplainedTrace:
     return trace_request(session, parse_line(line)).explained
 
 
@@ -39,7 +39,7 @@ def traced(session: Session, line: str) -> ExplainedTrace:
         ("default/client vpc2/tenant-a icmp", ("kube-ovn-worker",)),
     ],
 )
-def test_the_nodes_on_the_way(model: Session, line: str, nodes: tuple[str, ...]) -> None:
+def test_the_nodes_on_the_way(model: Cluster, line: str, nodes: tuple[str, ...]) -> None:
     assert traced(model, line).nodes == nodes
 
 
@@ -64,7 +64,7 @@ def first(explained: ExplainedTrace, name: str) -> ExplainedStage:
         ("default/client default/server tcp 80", "ls_in_pre_hairpin", "hairpin traffic: no"),
     ],
 )
-def test_a_question_has_its_answer(model: Session, line: str, stage: str, answer: str) -> None:
+def test_a_question_has_its_answer(model: Cluster, line: str, stage: str, answer: str) -> None:
     assert any(sentence.text.endswith(answer) for sentence in first(traced(model, line), stage).actions)
 
 
@@ -78,39 +78,39 @@ def test_an_answer_that_the_trace_does_not_tell_is_not_made_up() -> None:
     assert sentences[0].text.endswith("table (input port, ARP sender IP, ARP sender MAC)")
 
 
-def test_the_default_of_the_rules_is_told_as_such(model: Session) -> None:
+def test_the_default_of_the_rules_is_told_as_such(model: Cluster) -> None:
     by_default = first(traced(model, "default/client default/server tcp 80"), "ls_in_acl")
     assert by_default.actions[0].text == "Allow it: no ACL matches (default)"
     by_rule = first(traced(model, "default/client prod/db-0 tcp 5432"), "ls_out_acl")
     assert not any("default" in sentence.text for sentence in by_rule.actions)
 
 
-def test_an_answer_passes_as_such(model: Session) -> None:
+def test_an_answer_passes_as_such(model: Cluster) -> None:
     explained = traced(model, "default/server default/client tcp 40000 ct=est,rpl;est,rpl")
     assert "reply of an allowed connection" in first(explained, "ls_in_acl").actions[0].text
     assert explained.notes[0].startswith("This is the reply of default/server to 10.16.0.10")
 
 
-def test_the_pods_of_a_subnet_on_a_node_are_named(model: Session) -> None:
+def test_the_pods_of_a_subnet_on_a_node_are_named(model: Cluster) -> None:
     policy = first(traced(model, "default/client 8.8.8.8 icmp"), "lr_in_policy")
     assert policy.match is not None
     assert "(Subnet ovn-default, Node kube-ovn-worker)" in policy.match.text
 
 
-def test_a_range_of_one_port_is_that_port(model: Session) -> None:
+def test_a_range_of_one_port_is_that_port(model: Cluster) -> None:
     rule = first(traced(model, "default/client prod/db-0 tcp 5432"), "ls_out_acl")
     assert rule.match is not None
     assert rule.match.text.endswith("the TCP destination port is 5432")
 
 
-def test_a_printed_stage_has_its_table_and_registers(model: Session) -> None:
+def test_a_printed_stage_has_its_table_and_registers(model: Cluster) -> None:
     explained = traced(model, "default/client default/web-0 tcp 80 src-ip=10.16.0.99")
     texts = [plain(line) for line in trace_lines(explained, 80)]
     assert any("Table  ls_in_check_port_sec: Checks" in text for text in texts)
     assert any("Sets   reg0[15]=1" in text for text in texts)
 
 
-def test_what_is_allowed_for_the_gateway_is_no_network_policy(model: Session) -> None:
+def test_what_is_allowed_for_the_gateway_is_no_network_policy(model: Cluster) -> None:
     rule = first(traced(model, "default/client 10.16.0.1 icmp"), "ls_in_pre_acl")
     assert rule.use == "traffic with the subnet's gateway is always allowed, regardless of NetworkPolicies"
 

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.rules import logical_flows
@@ -29,7 +29,7 @@ VIP, ALLOWED, REFUSED = "10.96.0.100", "10.16.0.12:8080", "10.16.0.20:8080"
 
 
 @pytest.fixture(scope="module")
-def session() -> Iterator[Session]:
+def session() -> Iterator[Cluster]:
     """The snapshot, with a second endpoint of Service web whose NetworkPolicy refuses port 8080."""
     found = open_model()
     flows = found.source.database("sb").table("Logical_Flow")  # type: ignore[attr-defined]
@@ -42,7 +42,7 @@ def session() -> Iterator[Session]:
     found.close()
 
 
-def traced(session: Session, choice: int) -> TraceResult:
+def traced(session: Cluster, choice: int) -> TraceResult:
     """The result of an ``ovn-trace`` that chose this endpoint of the Service."""
     plan = prepare_trace(session, parse_line("default/server svc/default/web tcp 80"))
     packet = plan.packet
@@ -53,7 +53,7 @@ def traced(session: Session, choice: int) -> TraceResult:
     return TraceResult.diagnosed(plan, explain_trace(made.trace()), Model(session))
 
 
-def test_the_endpoint_that_was_traced_is_explained(session: Session) -> None:
+def test_the_endpoint_that_was_traced_is_explained(session: Cluster) -> None:
     refused = traced(session, 1)
     assert refused.explained.verdict is Verdict.DROPPED
     with replay_trace(session, refused) as replay:
@@ -66,7 +66,7 @@ def test_the_endpoint_that_was_traced_is_explained(session: Session) -> None:
         assert [plain(line) for line in why_not_lines(replay.why_not())] == ["No flow drops this packet."]
 
 
-def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
+def test_a_drop_that_has_gone_since_is_told(session: Cluster) -> None:
     allowed = traced(session, 0)
     allowed = replace(
         allowed, packet_diagnosis=Diagnosis((logical_flows(traced(session, 1).traced, allowed.model),))

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.what_if import trial
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.plan import plan_change
@@ -26,13 +26,13 @@ VPC = "{{kind: Vpc, metadata: {{name: vpc2}}, spec: {{{}}}}}"
 
 
 @pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
+def model() -> Iterator[Cluster]:
     found = open_model()
     yield found
     found.close()
 
 
-def refused(model: Session, text: str, release: tuple[int, int] = (1, 16)) -> str:
+def refused(model: Cluster, text: str, release: tuple[int, int] = (1, 16)) -> str:
     """Return why an object is refused, "" when it is not."""
     try:
         reasons = plan_change(model, read_manifests(text, "a.yaml", "default"), release, delete=False).refused
@@ -117,7 +117,7 @@ def refused(model: Session, text: str, release: tuple[int, int] = (1, 16)) -> st
         ),
     ],
 )  # fmt: skip
-def test_what_is_refused(model: Session, text: str, why: str) -> None:
+def test_what_is_refused(model: Cluster, text: str, why: str) -> None:
     assert refused(model, text) == why
 
 
@@ -130,7 +130,7 @@ LATER = re.compile(
 
 
 @pytest.mark.parametrize("tag", ["v1.12.35", "v1.13.15", "v1.14.41", "v1.15.24", "v1.16.2"])
-def test_the_verdicts_of_kube_ovn(model: Session, tag: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_verdicts_of_kube_ovn(model: Cluster, tag: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Nothing is predicted for an object that the API server or Kube-OVN refuses, and the others are taken."""
     monkeypatch.setattr(trial, "kube_ovn_release", lambda _cluster: (1, int(tag.split(".")[1])))
     with lzma.open(VERDICTS, "rt") as lines:
@@ -151,7 +151,7 @@ def test_the_verdicts_of_kube_ovn(model: Session, tag: str, monkeypatch: pytest.
     assert wrong == []
 
 
-def test_limits_differ_by_release(model: Session) -> None:
+def test_limits_differ_by_release(model: Cluster) -> None:
     group = SG.format(f"priority: 201, {ANYWHERE}")
     assert refused(model, group, (1, 15)) == "spec.ingressRules[0].priority is 201, outside 1-200."
     assert refused(model, group, (1, 16)) == ""

@@ -11,9 +11,10 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import CRDS, VPCS
 from ko_tui.backend.commands.snapshot.save import _to_save
 from ko_tui.backend.commands.what_if.plan import plan_change
@@ -40,7 +41,7 @@ def base() -> Step:
 
 
 @pytest.fixture(scope="module")
-def saved() -> Iterator[Session]:
+def saved() -> Iterator[Cluster]:
     """A snapshot without CRDs, and without records of what was last applied."""
     with closing(open_session(SessionOptions(snapshot=str(Path(FOLDER, "real-v1.16.2.kosnap"))))) as session:
         yield session
@@ -126,7 +127,7 @@ def test_a_snapshot_records_which_fields_kubectl_would_remove(base: Step) -> Non
     assert differences(base.before, base.after) != ([], [])
 
 
-def test_an_old_snapshot_keeps_omitted_fields_and_says_so(saved: Session) -> None:
+def test_an_old_snapshot_keeps_omitted_fields_and_says_so(saved: Cluster) -> None:
     manifests = read_manifests(
         "{kind: Vpc, metadata: {name: ten-b}, spec: {namespaces: [tenant-b]}}", "a", ""
     )

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, ForbiddenError, Resource
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.plan import as_applied
@@ -34,7 +34,7 @@ from tests.support.what_if import GROUP, model, told_of
 __all__ = ["model"]
 
 
-def compared(model: Session, changed: Database, keys: Sequence[str]) -> NetworkComparison:
+def compared(model: Cluster, changed: Database, keys: Sequence[str]) -> NetworkComparison:
     inventory = model.inventory()
     saved = model.source.database  # type: ignore[attr-defined]
     before = NetworkState(model, inventory, {"nb": saved("nb"), "sb": saved("sb")})
@@ -43,7 +43,7 @@ def compared(model: Session, changed: Database, keys: Sequence[str]) -> NetworkC
     return compare(before, after, ends)
 
 
-def test_a_policy_that_no_longer_drops(model: Session) -> None:
+def test_a_policy_that_no_longer_drops(model: Cluster) -> None:
     database = model.database("sb")
     drops = [
         ("Logical_Flow", str(row["_uuid"]), None)
@@ -65,7 +65,7 @@ def test_a_policy_that_no_longer_drops(model: Session) -> None:
     )
 
 
-def test_the_same_flows_change_nothing(model: Session) -> None:
+def test_the_same_flows_change_nothing(model: Cluster) -> None:
     result = compared(model, model.database("sb"), ["default/client", "default/server"])
     assert (result.effects, result.compared) == ([], 0)
     assert [plain(line) for line in comparison_lines(result)] == ["No connection changes."]
@@ -128,7 +128,7 @@ def test_many_endpoints_are_told_by_namespace() -> None:
     ("kind", "resource"), [("NetworkPolicy", NETWORK_POLICIES), ("SecurityGroup", SECURITY_GROUPS)]
 )
 def test_objects_are_written_as_kube_ovn_has_written_them(
-    model: Session, kind: str, resource: Resource
+    model: Cluster, kind: str, resource: Resource
 ) -> None:
     database: Database = model.source.database("nb")  # type: ignore[attr-defined]
     assert kube_ovn_release(model) == (1, 12)
@@ -148,7 +148,7 @@ def test_objects_are_written_as_kube_ovn_has_written_them(
         )
 
 
-def written(model: Session, text: str, release: tuple[int, int]) -> list[tuple[str, int, str, str]]:
+def written(model: Cluster, text: str, release: tuple[int, int]) -> list[tuple[str, int, str, str]]:
     (manifest,) = read_manifests(text, "a.yaml", "default")
     transaction = NorthboundTransaction(model.source.database("nb"), release)  # type: ignore[attr-defined]
     WRITERS[manifest.kind].put(model, as_applied(model, manifest), transaction)
@@ -167,7 +167,7 @@ spec:
 """
 
 
-def test_an_ip_block_has_its_own_rule_since_1_15(model: Session) -> None:
+def test_an_ip_block_has_its_own_rule_since_1_15(model: Cluster) -> None:
     group = "outport == @web.default"
     old, new = (written(model, POLICY, release) for release in ((1, 14), (1, 15)))
     sets = "ip4.src == $web.default.ingress.allow.IPv4.0 && ip4.src != $web.default.ingress.except.IPv4.0"
@@ -180,7 +180,7 @@ def test_an_ip_block_has_its_own_rule_since_1_15(model: Session) -> None:
     assert ("to-lport", 2001, "ip4.src == 10.16.0.1", "allow-stateless") in old
 
 
-def test_an_admin_policy_has_a_tier_of_its_own(model: Session) -> None:
+def test_an_admin_policy_has_a_tier_of_its_own(model: Cluster) -> None:
     policy = """
 kind: AdminNetworkPolicy
 metadata: {name: a-b}
@@ -205,7 +205,7 @@ spec:
     assert written(model, policy, (1, 12)) == []
 
 
-def test_a_private_subnet_and_a_policy_route(model: Session) -> None:
+def test_a_private_subnet_and_a_policy_route(model: Cluster) -> None:
     subnet = "{kind: Subnet, metadata: {name: dhcp-net}, spec: {private: true, allowSubnets: [10.16.0.0/16]}}"
     assert written(model, subnet, (1, 12)) == [
         ("to-lport", 1000, "ip", "drop"),
@@ -234,13 +234,13 @@ def test_a_private_subnet_and_a_policy_route(model: Session) -> None:
         ),
     ],
 )
-def test_a_file_with_nothing_to_predict_is_an_error(model: Session, text: str, told: str) -> None:
+def test_a_file_with_nothing_to_predict_is_an_error(model: Cluster, text: str, told: str) -> None:
     with pytest.raises(UnsupportedChangeError) as refused:
         prepare_change(model, OvnCopy(model), read_manifests(text, "a.yaml", "default"))
     assert refused.value.what == f"what-if cannot apply {told}."
 
 
-def test_what_leaves_the_cluster_and_what_a_service_gets(model: Session) -> None:
+def test_what_leaves_the_cluster_and_what_a_service_gets(model: Cluster) -> None:
     """A route that drops packets to one prefix, and an endpoint that a Service loses."""
     database = model.database("sb")
     changes = []
@@ -276,7 +276,7 @@ def test_missing_programs_are_named(
     assert "Not found: ovsdb-server, ovn-northd, ovn-nbctl." in capsys.readouterr().err
 
 
-def test_the_endpoints_of_services_are_those_that_kube_ovn_has_written(model: Session) -> None:
+def test_the_endpoints_of_services_are_those_that_kube_ovn_has_written(model: Cluster) -> None:
     database: Database = model.source.database("nb")  # type: ignore[attr-defined]
     for name in ("web", "kube-dns"):
         (service,) = (each for each in model.source.list(SERVICES).items if each.name == name)
@@ -291,7 +291,7 @@ def test_a_refused_file_as_json(tmp_path: Path, capsys: pytest.CaptureFixture[st
     assert status == 2 and json.loads(told)["refused"][0].startswith("Kube-OVN rejects SecurityGroup unused")
 
 
-def test_what_cannot_be_listed_is_not_missing(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_cannot_be_listed_is_not_missing(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     def forbidden(*_: object, **__: object) -> None:
         raise ForbiddenError("forbidden")
 

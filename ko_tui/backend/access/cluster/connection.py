@@ -184,12 +184,14 @@ class Cluster:
         return self.cache.get("namespace", fetch, max_age=NAMESPACE_AGE).value
 
     def close(self) -> None:
-        """End the commands that still run in pods, and close the connection to the API server."""
+        """End the commands that still run in pods, and close the connections, also those of the other clusters."""
         self._closed.cancel()
         stop_watches([*self.writes.values()])
         if "pool" in vars(self):
             self.pool.shutdown(wait=False, cancel_futures=True)
         self.source.close()
+        for other in filter(None, (self.other, *self.earlier_snapshots)):
+            other.close()
 
     question = staticmethod(question)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
-from typing import Any, TypeVar
+from typing import Any
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.copied_source import CopiedSource
@@ -25,10 +25,8 @@ _END_OF_SECOND = (
     0.999  # times are shown in whole seconds, so a typed time includes the changes within its second
 )
 
-ClusterT = TypeVar("ClusterT", bound=Cluster)
 
-
-def cluster_at(cluster: ClusterT, at: str, *, cancel: Cancel | None = None) -> ClusterT:
+def cluster_at(cluster: Cluster, at: str, *, cancel: Cancel | None = None) -> Cluster:
     """Return the cluster as it was at a time (see ``parse_time``), or just after the change ``#NUMBER``.
 
     Only the OVN databases are those of that time. The caller closes the result. Raises UsageError and NoHistory.
@@ -62,10 +60,10 @@ def cluster_at(cluster: ClusterT, at: str, *, cancel: Cancel | None = None) -> C
     return past
 
 
-def cluster_with_databases(cluster: ClusterT, databases: dict[str, Database], taken_at: str = "") -> ClusterT:
+def cluster_with_databases(cluster: Cluster, databases: dict[str, Database], taken_at: str = "") -> Cluster:
     """Return a saved cluster with other OVN databases and the current Kubernetes objects. The caller closes it."""
     source: Any = CopiedSource(cluster.source, databases, {}, taken_at)
-    copy = type(cluster)(source, cluster.options)
+    copy = Cluster(source, cluster.options)
     copy.inventory = cluster.inventory  # type: ignore[method-assign]  # listed once, and only if it is needed
     return copy
 
