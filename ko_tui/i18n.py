@@ -128,6 +128,19 @@ def abbreviate(names: Sequence[str], most: int, separator: str = ", ") -> str:
     return tr("{names} and {count:,} more", names=shown, count=omitted) if omitted > 0 else shown
 
 
+def format_duration(seconds: float) -> str:
+    """Return a duration as ``90 s``, ``5 min``, ``3 h`` or ``2 days``: in the largest unit that it has two of."""
+    if seconds >= 2 * 86400:
+        return tr("{days:.0f} days", days=seconds / 86400)
+    if seconds >= 2 * 3600:
+        return tr("{hours:.0f} h", hours=seconds / 3600)
+    return (
+        tr("{count} s", count=round(seconds))
+        if seconds < 120
+        else tr("{seconds:.0f} min", seconds=seconds / 60)
+    )
+
+
 def english(text: str) -> str:
     """Return a phrase in English, and any other string as it is."""
     return text.english if isinstance(text, Phrase) else text

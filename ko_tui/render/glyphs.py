@@ -29,7 +29,6 @@ class Glyphs(NamedTuple):
     diamond: str = "◆"
     line: str = "─"
     down: str = "│"
-    joint: str = "┬"
     corner: str = "└"
     tee: str = "├"
     tee_left: str = "┥"
@@ -47,7 +46,7 @@ UNICODE = Glyphs()
 ASCII = Glyphs(
     square="o", diamond="#",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
-    bullet="*", line="-", down="|", joint="+", corner="`", tee="|", tee_left="|", box_tl="+", box_tr="+", box_bl="+",
+    bullet="*", line="-", down="|", corner="`", tee="|", tee_left="|", box_tl="+", box_tr="+", box_bl="+",
     left="<-", filled="@", hollow="o", dashed=":",
     box_br="+", heavy="=", head=">", ellipsis="..", spark="_.-=+*#@",
 )  # fmt: skip

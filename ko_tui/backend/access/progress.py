@@ -43,7 +43,7 @@ class ProgressStep:
     def advance(self, amount: int = 1) -> None:
         """Count finished work. Raises RequestCancelledError if the work was cancelled."""
         self.done += amount
-        _raise_if_cancelled(self._cancel)
+        raise_if_cancelled(self._cancel)
 
     def update(self, done: int, count: int = 0, **values: object) -> None:
         """Set the numbers. This never raises, so it suits work that ends by its own Cancel."""
@@ -150,7 +150,7 @@ def counted(items: Collection[T], template: str, **values: object) -> Iterator[T
 
 def check_cancelled() -> None:
     """Raise RequestCancelledError if the work was cancelled. Call it in long loops that have no step."""
-    _raise_if_cancelled(current_cancel())
+    raise_if_cancelled(current_cancel())
 
 
 def current_cancel() -> Cancel | None:
@@ -159,6 +159,7 @@ def current_cancel() -> Cancel | None:
     return work.cancel if work else None
 
 
-def _raise_if_cancelled(cancel: Cancel | None) -> None:
+def raise_if_cancelled(cancel: Cancel | None) -> None:
+    """Raise RequestCancelledError if ``cancel`` is set."""
     if cancel is not None and cancel.cancelled:
         raise RequestCancelledError(tr("Stopped before the result was complete."))

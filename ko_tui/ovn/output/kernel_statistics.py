@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Mapping
+from itertools import pairwise
 from typing import NamedTuple
 
 from ko_tui.util.regex import regex
@@ -162,3 +163,18 @@ def _counters(line: str) -> dict[str, int]:
 def parse_coverage(text: str) -> list[CoverageCounter]:
     """Return the counters in the output of ``coverage/show``."""
     return [CoverageCounter(name, float(rate), int(total)) for name, rate, total in _COVERAGE.findall(text)]
+
+
+def parse_protocol_statistics(text: str) -> dict[str, int]:
+    """Return the counters in /proc/net/netstat, snmp and snmp6, such as ``Udp.InCsumErrors`` and ``Ip6ReasmFails``.
+
+    netstat and snmp have a line of names and a line of values for each protocol. snmp6 has lines of "name value".
+    """
+    values: dict[str, str] = {}
+    for line, next_line in pairwise([*map(str.split, text.splitlines()), []]):
+        if len(line) == 2 and line[1].isdecimal():
+            values[line[0]] = line[1]
+        elif line[:1] == next_line[:1]:
+            for name, value in zip(line[1:], next_line[1:], strict=False):
+                values[f"{line[0].removesuffix(':')}.{name}"] = value
+    return {name: int(value) for name, value in values.items() if value.isdecimal()}

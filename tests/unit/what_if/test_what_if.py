@@ -296,10 +296,12 @@ def test_what_cannot_be_listed_is_not_missing(model: Cluster, monkeypatch: pytes
         raise ForbiddenError("forbidden")
 
     findings: list[Finding] = []
-    assert missing_object_notes(model, "Vpc", ["vpc2", "nope"], findings) == ["Vpc nope does not exist."]
+    assert list(missing_object_notes(model, "Vpc", ["vpc2", "nope"], findings)) == [
+        "Vpc nope does not exist."
+    ]
     assert findings == []
     monkeypatch.setattr(type(model.source), "list", forbidden)
-    assert missing_object_notes(model, "Vpc", ["vpc2", "nope"], findings) == []
+    assert list(missing_object_notes(model, "Vpc", ["vpc2", "nope"], findings)) == []
     assert [(finding.severity, finding.object) for finding in findings] == [(Severity.UNKNOWN, "Vpc")]
 
 

@@ -68,13 +68,12 @@ class Kernel(Struct, frozen=True):
                 report_unchecked(self.failure(error))
             return None
 
-    def read_as_root(self, cluster: Cluster, *argv: str, optional: bool = False) -> str | None:
+    def read_as_root(self, cluster: Cluster, *argv: str) -> str | None:
         """Like :meth:`read`, for what only root may read, such as ``ip xfrm`` and /proc/net/nf_conntrack."""
         try:
-            return self.as_root(cluster).read(cluster, *argv, optional=optional)
+            return self.as_root(cluster).read(cluster, *argv)
         except KoError as error:
-            if not optional:
-                report_unchecked(self.failure(error))
+            report_unchecked(self.failure(error))
             return None
 
     def failure(self, error: KoError) -> Finding:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping
-from itertools import pairwise
 from typing import Literal, NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -14,7 +13,7 @@ from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.unchecked import report_unchecked
 from ko_tui.backend.model.state.routes import in_netns
 from ko_tui.errors import KoError
-from ko_tui.ovn.output.kernel_statistics import parse_qdiscs
+from ko_tui.ovn.output.kernel_statistics import parse_protocol_statistics, parse_qdiscs
 from ko_tui.util.regex import regex
 
 READ_COUNTERS = ("cat", "/proc/net/netstat", "/proc/net/snmp", "/proc/net/snmp6", "/proc/net/dev")
@@ -137,18 +136,8 @@ def _parse_rules(rules: str) -> dict[KernelCounter, int]:
 
 
 def _parse_protocol_counters(text: str, family: int) -> dict[KernelCounter, int]:
-    """Return the counters in PROTOCOL_CAUSES, DELIVERED and UNDELIVERED.
-
-    netstat and snmp have a line of names and a line of values for each protocol. snmp6 has lines of "name value".
-    """
-    values: dict[str, str] = {}
-    for line, next_line in pairwise([*map(str.split, text.splitlines()), []]):
-        if len(line) == 2 and line[1].isdecimal():
-            values[line[0]] = line[1]
-        elif line[:1] == next_line[:1]:
-            for name, value in zip(line[1:], next_line[1:], strict=False):
-                values[f"{line[0].removesuffix(':')}.{name}"] = value
-    numbers = {name: int(value) for name, value in values.items() if value.isdecimal()}
+    """Return the counters in PROTOCOL_CAUSES, DELIVERED and UNDELIVERED."""
+    numbers = parse_protocol_statistics(text)
     counts = {KernelCounter("protocol", name): numbers[name] for name in PROTOCOL_CAUSES if name in numbers}
     return counts | _delivery_counters(numbers, ("Ip6",) if family == 6 else ("Ip.", "IpExt."))
 

@@ -24,13 +24,12 @@ from ko_tui.backend.model.nodes import in_userspace
 from ko_tui.backend.model.state.chassis import tunnel_types
 from ko_tui.backend.model.state.routes import Link, parse_links
 from ko_tui.backend.model.state.switch_ports import switch_ports
+from ko_tui.backend.model.state.tunnel_devices import TUNNEL_DEVICES
 from ko_tui.backend.network.nodes.daemons import SwitchSilent
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
 MAX_NODES = 30
-# The kernel datapath has one device for all tunnels of a type. It shows their inner packets.
-_TUNNEL_DEVICES = {"geneve": "genev_sys_6081", "vxlan": "vxlan_sys_4789"}
 
 
 class Tap(NamedTuple):
@@ -124,13 +123,13 @@ def _read_interfaces(cluster: Cluster, node: str) -> NodeInterfaces:
 def _tunnel_devices(cluster: Cluster, node: str, links: Sequence[Link]) -> list[str]:
     """Return the tunnel devices that a node has, or else those that it should have."""
     names = {link.name for link in links}
-    if devices := [name for name in _TUNNEL_DEVICES.values() if name in names]:
+    if devices := [name for name in TUNNEL_DEVICES.values() if name in names]:
         return devices
     try:
         types = set() if in_userspace(current_model(cluster), node) else tunnel_types(cluster, node)
     except KoError:  # the packets can be counted without the southbound database
         return []
-    return [name for kind, name in _TUNNEL_DEVICES.items() if kind in types]
+    return [name for kind, name in TUNNEL_DEVICES.items() if kind in types]
 
 
 def _bridge_points(cluster: Cluster, node: str) -> dict[str, CapturePoint | None]:

@@ -17,15 +17,10 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause
 from ko_tui.backend.commands.history.edited_objects import EditedObjects
 from ko_tui.backend.commands.history.new_service import describe_unwritten, service_creation
-from ko_tui.backend.commands.history.past_state import (
-    CLOCK_TOLERANCE,
-    NORTHD,
-    NORTHD_SECONDS,
-    TICK,
-    stop_if_cancelled,
-)
+from ko_tui.backend.commands.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK
 from ko_tui.backend.commands.history.replay import MATCH_TABLES, PastTrace, trace_on_state
 from ko_tui.backend.commands.history.target_ports import container_ports, target_ports
+from ko_tui.backend.commands.what_if.database_copy import raise_if_cancelled
 from ko_tui.backend.model.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.model.finding import Finding
@@ -167,7 +162,7 @@ class _Replay:
         pending: list[Transaction] = []
         hits: list[list[tuple[str, str]]] = []  # of the current trace, once they are needed
         for transaction in counted(self._transactions, N_("{done:,} of {count:,} transactions replayed")):
-            stop_if_cancelled(cancel)
+            raise_if_cancelled(cancel)
             pending.append(transaction)
             footprint = self.trace.footprint
             if touched := footprint.touched_tables(transaction, self._simulator, self._database):

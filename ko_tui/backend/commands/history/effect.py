@@ -6,12 +6,8 @@ from contextlib import closing
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.history.past_state import (
-    TICK,
-    both_known_from,
-    southbound_count_after,
-    stop_if_cancelled,
-)
+from ko_tui.backend.commands.history.past_state import TICK, both_known_from, southbound_count_after
+from ko_tui.backend.commands.what_if.database_copy import raise_if_cancelled
 from ko_tui.backend.model.database_log.log import read_database_logs
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState
@@ -29,7 +25,7 @@ def change_effect(
     just_before = north.transactions[count_before].time - TICK if count_before < count_after else TICK
     if both_known_from(north, south, just_before) > just_before:
         return None
-    stop_if_cancelled(cancel)
+    raise_if_cancelled(cancel)
     inventory = cluster.inventory()
 
     def state(north_count: int, south_count: int) -> NetworkState:

@@ -7,7 +7,7 @@ from typing import Any
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.copied_source import CopiedSource
-from ko_tui.backend.access.source import Cancel, RequestCancelledError
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.database_log.files import NoHistory, log_cache_key
 from ko_tui.backend.model.database_log.log import read_database_logs
 from ko_tui.backend.model.database_log.times import parse_time
@@ -66,12 +66,6 @@ def cluster_with_databases(cluster: Cluster, databases: dict[str, Database], tak
     copy = Cluster(source, cluster.options)
     copy.inventory = cluster.inventory  # type: ignore[method-assign]  # listed once, and only if it is needed
     return copy
-
-
-def stop_if_cancelled(cancel: Cancel | None) -> None:
-    """Raise RequestCancelledError if ``cancel`` is set. A partial history would give a wrong result."""
-    if cancel is not None and cancel.cancelled:
-        raise RequestCancelledError(tr("Stopped."))
 
 
 def both_known_from(north: History, south: History, time: float) -> float:

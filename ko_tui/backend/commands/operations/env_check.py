@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
 from typing import Annotated
 
 from ko_tui.backend.access.cluster.all_nodes import node_runner
@@ -21,6 +20,7 @@ from ko_tui.backend.commands.query import Frontend, Need, Probe, Query, counting
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, make_finding, quiet
 from ko_tui.i18n import tr
+from ko_tui.ovn.output.kernel_statistics import parse_protocol_statistics
 from ko_tui.util.regex import regex
 
 IPV4_SYSCTLS = "/proc/sys/net/ipv4"
@@ -95,17 +95,15 @@ def _ipv4_sysctl(content: CommandRun, name: str, node: str) -> Finding:
 
 
 def _checksum_errors(snmp: CommandRun, node: str) -> Finding:
-    """Check InCsumErrors in /proc/net/snmp, which has a line of names and a line of values per protocol (proc(5))."""
-    counts: dict[str, int] = {}
-    for names, values in pairwise(snmp.stdout.splitlines()):
-        protocol = names.partition(":")[0]
-        if values.startswith(f"{protocol}:"):
-            count = dict(zip(names.split()[1:], values.split()[1:], strict=False)).get("InCsumErrors", "0")
-            if count.isdecimal():
-                counts[protocol] = int(count)
+    """Check InCsumErrors in /proc/net/snmp (proc(5))."""
+    counts = parse_protocol_statistics(snmp.stdout)
     if not counts:
         return make_finding("checksum.errors", "unknown", about=node)
-    errors = ", ".join(f"{protocol} {count}" for protocol, count in counts.items() if count)
+    errors = ", ".join(
+        f"{name.partition('.')[0]} {count}"
+        for name, count in counts.items()
+        if count and name.endswith(".InCsumErrors")
+    )
     return make_finding("checksum.errors", "" if errors else "ok", about=node, errors=errors)
 
 

@@ -37,14 +37,6 @@ class NodeChoice(Struct, frozen=True):
     due: Sequence[str] = ()
     kept: Collection[str] = frozenset()
 
-    @property
-    def nodes(self) -> list[str]:
-        return [*self.due, *self.kept]
-
-    def max_age(self, node: str, seconds: float) -> float:
-        """Return how old a result of a node may be: ``seconds`` if the node is due."""
-        return math.inf if node in self.kept else seconds
-
 
 class _Turns:
     """Gives items their turns, the oldest first, at a rate of commands."""

@@ -6,9 +6,10 @@ from collections.abc import Hashable, Iterable, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS
+from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import NODES
 from ko_tui.backend.commands.status.model import Health
-from ko_tui.backend.commands.status.nodes import list_nodes
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.nodes import CHASSIS_AGE
 from ko_tui.backend.model.problem import Problem
@@ -24,7 +25,10 @@ def node_versions(cluster: Cluster) -> dict[str, Hashable]:
     pods: dict[str, list[Pod]] = {}
     for pod in _node_pods(cluster, *OVS_LABELS):
         pods.setdefault(pod.node, []).append(pod)
-    return {node.name: (node.is_ready, pod_versions(pods.get(node.name, ()))) for node in list_nodes(cluster)}
+    return {
+        node.name: (node.is_ready, pod_versions(pods.get(node.name, ())))
+        for node in map(Node, cluster.objects(NODES))
+    }
 
 
 def pod_versions(pods: Iterable[Pod]) -> Hashable:
@@ -52,7 +56,7 @@ def suspect_nodes(cluster: Cluster, problems: Sequence[Problem]) -> list[str]:
             if not isinstance(problem.subject, PlaneSubject | NodeLogs)
             for node in problem.nodes
         ),
-        *(node.name for node in list_nodes(cluster) if node.name not in served),
+        *(node.name for node in map(Node, cluster.objects(NODES)) if node.name not in served),
         *sorted(pod.node for pod in _node_pods(cluster, CNI) if not pod.is_ready),
         *(problem.node for problem in problems if isinstance(problem, PodWaits) and problem.cause),
     ]

@@ -6,7 +6,6 @@ from datetime import datetime
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.i18n import tr
 from ko_tui.util.clock import now
 
 STARTUP_SECONDS = 60.0  # the time that a new pod or object may take to become ready
@@ -29,12 +28,3 @@ def scheduled_seconds(cluster: Cluster, pod: Pod) -> float:
     scheduled = pod.condition("PodScheduled")
     since = (scheduled.since if scheduled else "") or pod.metadata.creation_timestamp
     return seconds_since(cluster, since) if since else 0.0
-
-
-def format_duration(seconds: float) -> str:
-    """Return a duration as ``90 s``, ``5 min``, ``3 h`` or ``2 days``: in the largest unit that it has two of."""
-    if seconds >= 2 * 86400:
-        return tr("{days:.0f} days", days=seconds / 86400)
-    if seconds >= 2 * 3600:
-        return tr("{hours:.0f} h", hours=seconds / 3600)
-    return f"{seconds:.0f} s" if seconds < 120 else tr("{seconds:.0f} min", seconds=seconds / 60)

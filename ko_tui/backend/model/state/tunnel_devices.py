@@ -24,7 +24,8 @@ from ko_tui.util.regex import regex
 # The type of a tunnel, cut to five letters, and its port (Open vSwitch 3.5, lib/netdev-vport.c).
 TUNNEL_DEVICE = regex(r"(genev|vxlan|stt)_sys_\d+")
 TUNNEL_OVERHEAD = {"geneve": 58, "vxlan": 50, "stt": 72}  # bytes that a tunnel over IPv4 adds to a packet
-_DEVICES = {"geneve": "genev_sys_6081", "vxlan": "vxlan_sys_4789"}
+# The kernel datapath has one device for all tunnels of a type. It shows their inner packets.
+TUNNEL_DEVICES = {"geneve": "genev_sys_6081", "vxlan": "vxlan_sys_4789"}
 _TIMEOUT = 5  # seconds
 _MAX_CONFIRMED = 4  # routes of a node that are confirmed with the kernel
 _ROUTE = regex(r"(?m)^(unreachable |blackhole |prohibit |local )?(default|[\da-f]*[.:][\da-f.:/]+) (.*)")
@@ -72,7 +73,7 @@ def broken_device(links: Sequence[Link], ports: Sequence[SwitchPort]) -> BrokenD
     """Return the kernel device that the tunnels among a node's ports need, if it is not up."""
     if not has_kernel_datapath(links):
         return None
-    for kind, name in _DEVICES.items():
+    for kind, name in TUNNEL_DEVICES.items():
         devices = [link for link in links if link.name.startswith(f"{kind[:5]}_sys_")]
         if any(device.is_up for device in devices):
             continue

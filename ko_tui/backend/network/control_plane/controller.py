@@ -24,7 +24,6 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.clock import (
     STARTUP_SECONDS,
-    format_duration,
     scheduled_seconds,
     seconds_since,
 )
@@ -34,7 +33,7 @@ from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import Components, RaftCluster
 from ko_tui.backend.network.control_plane.workloads import component_named
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, format_duration, tr
 
 SUSPECT_AGE = 30.0  # seconds; an older lease may still be renewed, by a pod whose clock is behind
 RENEWAL_SECONDS = 10.0  # a running controller renews its lease within this time

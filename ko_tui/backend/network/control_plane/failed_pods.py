@@ -65,7 +65,6 @@ class FailedPod(Struct, frozen=True):
     failure: PodFailure = "ended"
     container: str = ""
     state: str = ""
-    restarts: int = 0
     is_previous: bool = False  # the failure is in the log of the previous run
     is_out_of_memory: bool = False
     event: str = ""  # what the kubelet or the scheduler reported
@@ -189,7 +188,6 @@ def _with_container(pod: FailedPod, container: ContainerStatus, failure: PodFail
         failure=failure,
         container=container.name,
         state=describe_container(container),
-        restarts=container.restarts,
         is_previous=ending is not None and container.exit is None,
         is_out_of_memory=ending is not None and ending.reason == "OOMKilled",
         event=ending.message if ending else container.message,

@@ -14,12 +14,11 @@ from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.state.clock import format_duration
 from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import leads
 from ko_tui.backend.network.control_plane.subject import Central, Tables
-from ko_tui.i18n import N_
+from ko_tui.i18n import N_, format_duration
 
 MAX_MAC_BINDINGS = 20_000
 MAX_LOGICAL_FLOWS = 1_000_000

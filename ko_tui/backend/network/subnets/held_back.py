@@ -5,7 +5,7 @@ Source: Kube-OVN 1.14 to 1.16, handleAddNode in pkg/controller/node.go, which al
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import has_port
 from ko_tui.backend.access.kinds.nodes import Node
@@ -32,10 +32,6 @@ class NodeInSubnet(ObjectProblem, frozen=True):
     address: str
     subnet: str
     cidr: str
-
-    @property
-    def held(self) -> Collection[str]:
-        return (self.subject.name,)
 
     @property
     def related(self) -> Iterable[str]:

@@ -79,7 +79,7 @@ class _EntranceSearch:
     def _no_entrance(self) -> NotTraceableError:
         port = self.request.dst_port
         key = self.destination.key
-        nodes = map(node_endpoint, self.cluster.source.list(NODES).items)
+        nodes = map(node_endpoint, self.cluster.objects(NODES))
         if port and any(self.targets.intersection(node.ips) for node in nodes):
             protocol = self.request.protocol.upper()
             return NotTraceableError(

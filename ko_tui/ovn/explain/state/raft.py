@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import format_duration, tr
 from ko_tui.ovn.explain.state.conflicts import shared_keys
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, parse_status, quorum
@@ -12,9 +12,6 @@ from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, parse_statu
 SILENT_ELECTION_TIMERS = 2
 """A member that sent nothing for this many election timers counts as silent: the leader polls it more often."""
 RECENT_ELECTION_MS = 10 * 60_000
-_MINUTE = 60
-_HOUR = 60 * _MINUTE
-_DAY = 24 * _HOUR
 
 
 def explain_cluster_status(output: ToolOutput) -> ExplainedState | None:
@@ -94,7 +91,7 @@ def _quorum_problems(status: RaftStatus) -> Iterator[str]:
                 "Member {nick} ({address}) has been silent for {age}.",
                 nick=server.nick,
                 address=server.address,
-                age=_age(server.last_message_ms),
+                age=format_duration(server.last_message_ms / 1000),
             )
     members = len(status.servers)
     alive = members - len(silent)
@@ -114,7 +111,9 @@ def _progress_problems(status: RaftStatus) -> Iterator[str]:
     election_ms = status.election_won_ms if status.is_leader else status.election_started_ms
     if election_ms is not None and election_ms < RECENT_ELECTION_MS:
         reason = f" ({status.election_reason})" if status.election_reason else ""
-        yield tr("The last election was {age} ago{reason}.", age=_age(election_ms), reason=reason)
+        yield tr(
+            "The last election was {age} ago{reason}.", age=format_duration(election_ms / 1000), reason=reason
+        )
 
 
 def _is_silent(server: RaftServer, status: RaftStatus) -> bool:
@@ -142,15 +141,3 @@ def _row(server: RaftServer, status: RaftStatus) -> str:
     if behind > 0 and not server.is_self:
         row += tr(", {count} log entries behind", count=behind)
     return row
-
-
-def _age(milliseconds: int) -> str:
-    """Return a duration in the largest unit of which it has at least two."""
-    seconds = milliseconds / 1000
-    if seconds >= 2 * _DAY:
-        return tr("{count} days", count=round(seconds / _DAY))
-    if seconds >= 2 * _HOUR:
-        return tr("{count} h", count=round(seconds / _HOUR))
-    if seconds >= 2 * _MINUTE:
-        return tr("{count} min", count=round(seconds / _MINUTE))
-    return tr("{count} s", count=round(seconds))
