@@ -80,6 +80,6 @@ def test_a_baseline_reports_policies_that_cannot_be_listed(
 
     monkeypatch.setattr(type(model.source), "list", without_policies)
     findings = make_baseline(model, cancel=cancelled()).findings
-    assert [(finding.severity, finding.object) for finding in findings] == [
+    assert [(finding.severity, finding.facts["name"]) for finding in findings] == [
         (Severity.UNKNOWN, "NetworkPolicy")
     ]

@@ -302,7 +302,7 @@ def test_what_cannot_be_listed_is_not_missing(model: Cluster, monkeypatch: pytes
     assert findings == []
     monkeypatch.setattr(type(model.source), "list", forbidden)
     assert list(missing_object_notes(model, "Vpc", ["vpc2", "nope"], findings)) == []
-    assert [(finding.severity, finding.object) for finding in findings] == [(Severity.UNKNOWN, "Vpc")]
+    assert [(finding.severity, finding.facts["name"]) for finding in findings] == [(Severity.UNKNOWN, "Vpc")]
 
 
 def test_groups_with_the_same_text_are_merged_and_the_outside_is_not_counted() -> None:

@@ -104,7 +104,6 @@ class _Tracer:
         self._seconds = seconds
         self._passes: list[NodePass] = []
         self._commands: list[CommandRun] = []
-        self._unread: dict[str, ClusterError] = {}
         self._tunnelled: dict[str, SentPacket] = {}  # by the last pass
         self._ct_lookups = 0  # in all passes so far
 
@@ -117,7 +116,7 @@ class _Tracer:
         ):
             obstacle = self._follow_tunnel() if self._passes[-1].end == "tunnel" else self._follow_choice()
         notes = [obstacle] if obstacle else []
-        return DatapathTrace(self._passes, notes=notes, commands=self._commands, unread=self._unread)
+        return DatapathTrace(self._passes, notes=notes, commands=self._commands)
 
     def ports_of(self, node: str) -> SwitchPorts:
         """Return the ports of a node's br-int, and record the command that listed them."""
@@ -150,7 +149,6 @@ class _Tracer:
             packet = replace(copy, tunnel=replace(copy.tunnel, src=source))
             node_pass = self._trace(ports, port, packet, self._next_ct_states())
         except ClusterError as error:
-            self._unread[node] = error
             return tr("Node {node} could not be queried: {problem}", node=node, problem=error.what)
         self._passes.append(
             replace(node_pass, continuation=tr("It arrives through the tunnel from {source}.", source=source))

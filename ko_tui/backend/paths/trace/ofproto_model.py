@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Literal
 
-from msgspec import Struct, field
+from msgspec import Struct
 
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.model.finding import Finding
-from ko_tui.errors import ClusterError
 
 if TYPE_CHECKING:
     from ko_tui.ovn.output.ofproto_trace import OfRule
@@ -94,7 +93,6 @@ class DatapathTrace(Struct, frozen=True):
     findings: Sequence[Finding] = ()  # the differences; the fact ``stage`` is an index into the logical trace
     notes: Sequence[str] = ()
     commands: Sequence[CommandRun] = ()
-    unread: Mapping[str, ClusterError] = field(default_factory=dict)  # node -> why it could not be traced
     sender_fault: Finding | None = None  # why the kernel of the sending pod does not send the packet
 
     @property
