@@ -20,7 +20,7 @@ from ko_tui.backend.commands.history.new_service import describe_unwritten, serv
 from ko_tui.backend.commands.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK
 from ko_tui.backend.commands.history.replay import MATCH_TABLES, PastTrace, trace_on_state
 from ko_tui.backend.commands.history.target_ports import container_ports, target_ports
-from ko_tui.backend.commands.what_if.database_copy import raise_if_cancelled
+from ko_tui.backend.access.progress import raise_if_cancelled
 from ko_tui.backend.model.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.model.finding import Finding

@@ -7,7 +7,7 @@ from contextlib import closing
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.history.past_state import TICK, both_known_from, southbound_count_after
-from ko_tui.backend.commands.what_if.database_copy import raise_if_cancelled
+from ko_tui.backend.access.progress import raise_if_cancelled
 from ko_tui.backend.model.database_log.log import read_database_logs
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState

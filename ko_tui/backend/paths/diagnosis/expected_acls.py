@@ -43,10 +43,11 @@ _PORT_NUMBER = 1
 
 
 class ExpectedAcl(NamedTuple):
-    """An ACL that the object ``owner`` should have in a port group, or on its switch."""
+    """An ACL that the object ``owner`` should have in a ``port_group``, or on its switch."""
 
     owner: ObjectRef
     acl: AclSpec
+    port_group: str
 
     @property
     def drops(self) -> bool:
@@ -81,7 +82,7 @@ class PortFilter:
             for group in set(peer.security_groups).difference(self._nic.security_groups):
                 sets |= {entry.name: tuple(entry.addresses) for entry in member_sets(group, peer.ips)}
         matching = [
-            ExpectedAcl(owner, acl)
+            ExpectedAcl(owner, acl, part.port_group)
             for owner, part in rows
             for acl in part.acls
             if _is_in_stage(acl, direction, after_lb) and self._matches(acl, direction, packet, sets)
