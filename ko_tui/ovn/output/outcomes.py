@@ -209,12 +209,17 @@ class _Judge:
         if stage.no_match:
             self._end(branch, Verdict.DROPPED)
             return
-        actions = stage.actions
-        if stage.name in _REPLY_STAGES and "output;" in actions:
+        if stage.name in _REPLY_STAGES and "output;" in stage.actions:
             branch.replied = _REPLY_STAGES[stage.name]
-        for action in actions:
+        for line in stage.lines:
+            if line.kind != "action" or not _is_routine(line.text):
+                self._lines_of(stage, branch)
+                break
+
+    def _lines_of(self, stage: Stage, branch: _Branch) -> None:
+        for action in stage.actions:
             branch.replied = _REPLY_ACTIONS.get(action, branch.replied)
-            if action.startswith(_VERDICT_BITS) and not action.endswith("= 0;"):
+            if _sets_verdict(action):
                 branch.verdict_setters = {**branch.verdict_setters, action.partition(" ")[0]: stage}
         for line in stage.lines:
             self._line(line, branch)
@@ -313,6 +318,15 @@ class _Judge:
             _complete_drop(outcome, branch, sent)
         self.outcomes.append(outcome)
         return outcome.reason
+
+
+def _sets_verdict(action: str) -> bool:
+    return action.startswith(_VERDICT_BITS) and not action.endswith("= 0;")
+
+
+def _is_routine(action: str) -> bool:
+    """Return whether an action cannot change how a branch ends. Most stages have only such actions."""
+    return action.startswith(("next;", "reg")) and not _sets_verdict(action)
 
 
 def _controller_ending(stage: Stage) -> tuple[Verdict, str]:

@@ -37,7 +37,7 @@ class TraceLine(Struct):
     output: Output | None = None  # set if the line names the port that the packet went to
 
 
-class Stage(Struct, dict=True):
+class Stage(Struct):
     """One table the packet visited: ``NN. stage (source): match, priority P, uuid U`` and what follows it.
 
     ``no_match`` is the table without a matching flow, an implicit drop; then match, source and uuid are empty.
@@ -53,9 +53,9 @@ class Stage(Struct, dict=True):
     no_match: bool = False
     lines: list[TraceLine] = field(default_factory=list)
 
-    @cached_property
+    @property
     def actions(self) -> list[str]:
-        """The action statements in order, as text (``reg0[0] = 1;``), once all are read."""
+        """The action statements in order, as text (``reg0[0] = 1;``)."""
         return [line.text for line in self.lines if line.kind == "action"]
 
 
@@ -66,7 +66,8 @@ _CHOOSES = regex(r"\bselect\(|\bct_lb\w*\(backends=(?!.*hash_fields)")
 
 def recirculations(stages: Iterable[Stage]) -> int:
     """Return how often Open vSwitch recirculates a packet that passes these stages on one node."""
-    actions = [text for stage in stages for text in stage.actions if "ct_" in text or "select(" in text]
+    texts = (line.text for stage in stages for line in stage.lines if line.kind == "action")
+    actions = [text for text in texts if "ct_" in text or "select(" in text]
     hashed = any(map(_CHOOSES.search, actions))
     return sum(bool(_RECIRCULATES.search(action)) for action in actions) + hashed
 
@@ -151,7 +152,7 @@ class Trace(Struct, dict=True):
     @cached_property
     def actions(self) -> Sequence[str]:
         """The action statements of all stages, in order."""
-        return [action for _, stage in self.stages() for action in stage.actions]
+        return [line.text for _, stage in self.stages() for line in stage.lines if line.kind == "action"]
 
     @cached_property
     def passed(self) -> Sequence[tuple[Stage | None, str, bool]]:

@@ -26,9 +26,12 @@ FlowT = TypeVar("FlowT", bound=ClassifierRule)
 
 
 class Subtable(Generic[FlowT]):
-    """Flows whose matches test the same bits, in buckets by the values of those bits."""
+    """Flows whose matches test the same bits, in buckets by the values of those bits.
 
-    __slots__ = ("buckets", "dimensions", "port_field", "priority", "signature")
+    Few packets find a bucket, so a lookup first tests whether the bits ``mask`` of one ``field`` are in ``values``.
+    """
+
+    __slots__ = ("buckets", "dimensions", "field", "mask", "port_field", "priority", "signature", "values")
 
     def __init__(self, dimensions: tuple[Dimension, ...]) -> None:
         self.signature = dimensions
@@ -36,12 +39,16 @@ class Subtable(Generic[FlowT]):
         self.port_field = next(
             (key for key, mask in dimensions if not mask), ""
         )  # compared with a port group
+        self.field, self.mask = self.dimensions[-1] if self.dimensions else ("inport", 0)
+        self.values: set[object] = set()  # those of removed flows stay
         self.buckets: dict[Key, list[FlowT]] = {}
         self.priority = 0  # none of its flows has a higher one
 
     def candidates(self, state: State, port_groups: PortGroups) -> Sequence[FlowT]:
         """Return the flows that may match, by priority within each bucket."""
-        key = tuple([state[name] & mask for name, mask in self.dimensions])
+        key: Key = ()
+        for name, mask in self.dimensions:
+            key += (state[name] & mask,)
         if not self.port_field:
             return self.buckets.get(key, ())
         names = port_groups.get(state[self.port_field], ())
@@ -53,6 +60,7 @@ class Subtable(Generic[FlowT]):
             if bucket := self.buckets[key]:
                 bucket.sort(key=lambda flow: -flow.priority)
                 self.priority = max(self.priority, bucket[0].priority)
+                self.values.add(key[len(self.dimensions) - 1] if self.dimensions else 0)
             else:
                 del self.buckets[key]
 
@@ -155,6 +163,8 @@ class Classifier(Generic[FlowT]):
         for subtable in self._by_priority:
             if priority > subtable.priority:
                 break
+            if state[subtable.field] & subtable.mask not in subtable.values:
+                continue
             for flow in subtable.candidates(state, self._port_groups):
                 if priority > flow.priority:
                     if not subtable.port_field:  # a single bucket, so the rest have lower priorities too

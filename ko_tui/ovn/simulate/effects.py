@@ -88,7 +88,7 @@ class Effects:
 
     def _is_writable(self, location: FieldLocation, state: State) -> bool:
         """Return whether Open vSwitch would write the field."""
-        return empty_scope().predicate(location.prerequisite)(state)
+        return location.prerequisite == "1" or empty_scope().predicate(location.prerequisite)(state)
 
     def _exchange(self, action: Exchange, state: State) -> None:
         left = self.locate(action.left)

@@ -82,11 +82,11 @@ def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None
         return None
     old_limit, new_limit = MAX_RECIRCULATIONS
     for position, (chassis, stages) in enumerate(_stages_by_chassis(trace, known_bindings(model))):
-        count = recirculations(stages) + (position > 0)  # a packet from a tunnel recirculates once more
-        if count <= old_limit:
-            continue
         node = (known_chassis(model) or {}).get(chassis)
         if not node or not in_userspace(model, node):
+            continue
+        count = recirculations(stages) + (position > 0)  # a packet from a tunnel recirculates once more
+        if count <= old_limit:
             continue
         release = None
         with suppress(UnreadError):

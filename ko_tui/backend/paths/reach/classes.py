@@ -51,14 +51,17 @@ class EndpointClasses:
         self.endpoints = endpoints
         self._cluster = cluster
         self.numbers = {endpoint.key: number for number, endpoint in enumerate(endpoints)}
+        model = current_model(cluster)
+        if model.budget is None:  # it would query every node
+            model = Model(cluster, is_narrow=True, budget=Budget())
         with step(N_("comparing ports")) as reading:
-            members = _members(cluster, endpoints)
+            self._conditions = {model.budget: _conditions(model, endpoints)}
+            members = _members(cluster, endpoints, self._conditions[model.budget])
             classes = EquivalenceClasses(simulator.index, port_addresses(endpoints), on_flow=reading.advance)
             self._footprints = Footprints(simulator.index, members, classes, reading.advance)
         self.all = self._footprints.masks.all
         self._on_node = self.partition(self.all, lambda endpoint: endpoint.node)
         self._by_rules: dict[Hashable, dict[Hashable, int]] = {}
-        self._conditions: dict[Budget | None, Mapping[str, Hashable]] = {}
 
     def conditions(self) -> Mapping[str, Hashable]:
         """Return a value for each endpoint that a problem sets apart in the current model, by its key."""
@@ -159,10 +162,11 @@ class EndpointClasses:
         )
 
 
-def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
+def _members(
+    cluster: Cluster, endpoints: Sequence[Endpoint], conditions: Mapping[str, Hashable]
+) -> list[Member]:
     """Return the endpoints with what, besides the flows, the rules of a diagnosis read about them."""
     model = current_model(cluster)
-    condition = _conditions(Model(cluster, is_narrow=True, budget=Budget()), endpoints)
     settings = cache(partial(_node_settings, model))
     members = []
     for endpoint in endpoints:
@@ -171,7 +175,7 @@ def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
             (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway, endpoint.cidr, endpoint.vlan),
             (endpoint.security_groups, tuple(nic.cidr for nic in endpoint.attached)),
             settings(endpoint.node),
-            condition.get(endpoint.key),
+            conditions.get(endpoint.key),
             _outside_policies(cluster, endpoint),
         )
         members.append(Member(endpoint.lsp, _addresses(endpoint), shared(kind), endpoint.uid))
