@@ -62,5 +62,9 @@ class UnreadError(ClusterError):
 class SkippedError(UnreadError):
     """A fact is outside of the model's budget. The code that set the budget reports what it left out."""
 
+    what = next_step = source = node = ""
+    is_error = False
+    cause = None
+
     def __init__(self) -> None:
-        super().__init__("")
+        """Prepare no texts: a large cluster raises this for most of its pods."""
