@@ -25,7 +25,7 @@ class Readers(Generic[K]):
 
     def of(self, reads: Collection[int]) -> Iterator[K]:
         """Yield the keys that have made one of these reads."""
-        if reads and not self.is_indexed:
+        if reads and self._reads and not self.is_indexed:
             self.is_indexed = True
             for key in self._reads:
                 self._index(key)

@@ -19,6 +19,7 @@ from ko_tui.backend.network.policies.written_rows import security_groups
 from ko_tui.backend.network.policies.written_rows import unowned as unowned_groups
 from ko_tui.backend.network.policies.written_rows.by_hand import ACL_PARENTS
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SET_USERS, SETS
+from ko_tui.backend.network.policies.written_rows.infrastructure import AclRows
 from ko_tui.backend.network.ports import node_rows, pod_rows, unowned_rows
 from ko_tui.backend.network.ports.pod_rows import PORTS
 from ko_tui.backend.network.services import rows as service_rows
@@ -57,7 +58,8 @@ def _subject_of(item: ObjectRef) -> Subject:
 
 def filter_subjects(model: Model) -> Iterator[Subject]:
     """Yield the subjects that can have a PolicyDifference."""
-    return RowBatch.of(model, (*_SELECTING_KINDS, *CLUSTER_POLICY_KINDS, "Subnet", "Node", GROUPS))
+    yield from RowBatch.of(model, (*_SELECTING_KINDS, *CLUSTER_POLICY_KINDS, GROUPS))
+    yield from AclRows.all(model)
 
 
 def pod_subjects(

@@ -147,8 +147,12 @@ def logical_ports(item: KubeObject) -> list[str]:
 
 
 def pod_endpoints(item: KubeObject) -> list[Endpoint]:
+    """Return :func:`nics_of_pod` for a pod that is not decoded yet."""
+    return nics_of_pod(Pod(item))
+
+
+def nics_of_pod(pod: Pod) -> list[Endpoint]:
     """Return the endpoints of a pod: its primary NIC or the network of its node, then each attached NIC."""
-    pod = Pod(item)
     # Thousands of pods share a namespace, node or subnet, so these strings are interned.
     common = Endpoint(
         "pod",
@@ -159,7 +163,7 @@ def pod_endpoints(item: KubeObject) -> list[Endpoint]:
         ready=pod.is_ready,
         restarts=pod.restarts,
         uid=pod.uid,
-        workload=intern(workload_of(item)),
+        workload=intern(workload_of(pod.raw)),
         ports=shared(tuple([_format_port(port.port, port.protocol, port.name) for port in pod.ports])),
     )
     providers = list(_providers(tuple(pod.annotations)))

@@ -9,7 +9,7 @@ from typing import NamedTuple, assert_never
 import msgspec
 from msgspec import Struct
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints
+from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
 from ko_tui.backend.access.cluster.label_selectors import selector_matches
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
@@ -218,7 +218,7 @@ def port_numbers(pods: Iterable[KubeObject]) -> dict[str, list[int]]:
 
 def ovn_nics(pod: Pod) -> list[Endpoint]:
     """Return the NICs of a pod that have a logical port and an address."""
-    return [nic for nic in pod_endpoints(pod.raw) if nic.lsp and nic.ips and not pod.host_network]
+    return [nic for nic in nics_of_pod(pod) if nic.lsp and nic.ips and not pod.host_network]
 
 
 def pod_addresses(pod: Pod, providers: Container[str] | None = None) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 
 from msgspec.structs import replace
 
@@ -37,6 +37,15 @@ FILTERING_GROUPS = Index(GROUPS, _filtered_ports, ("name", "acls", "ports", "ext
 """The port groups of the policies and security groups that apply to a port, by their UUIDs."""
 
 
+class AclRows(ObjectRows, frozen=True):
+    """Only the ACLs of a Subnet or Node. Their other rows take far longer to compare."""
+
+    @property
+    def group(self) -> Hashable:
+        return self
+
+
+@AclRows.check_kinds(Subnet)
 @ObjectRows.check_kinds(Subnet)
 def check_subnet_acls(model: Model, _: Subject, subnet: Subnet) -> Iterator[Difference]:
     """Yield the differences in the ACLs for ``private``, ``allowSubnets`` and ``acls``."""
@@ -73,6 +82,7 @@ def _written_specs(model: Model, subnet: Subnet) -> Iterator[Subnet]:
         )
 
 
+@AclRows.check_kinds(Node)
 @ObjectRows.check_kinds(Node)
 def check_node_acls(model: Model, _: Subject, node: Node) -> Iterator[Difference]:
     """Yield the differences in the ACLs that let a node reach those of its pods that a policy isolates."""
