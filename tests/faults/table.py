@@ -594,7 +594,7 @@ while True:
     ),
     Fault(
         "ovn-northd is paused, and an ACL stays", "default/client default/web-0 icmp", f"{WORKER2} tunnel",
-        "ovn-northd is paused",
+        "No ovn-northd is active",
         [f"nb: --wait=hv acl-add {DENY} drop", *(line.format("pause") for line in NORTHD), f"nb: acl-del {DENY}"],
         [*(line.format("resume") for line in NORTHD), "nb: sync"],
     ),

@@ -10,9 +10,8 @@ import pytest
 
 from ko_tui.backend.access.replicas.replica import Replica
 from ko_tui.backend.access.session import Session
-from ko_tui.backend.commands.inventory import port_states
-from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
-from ko_tui.backend.commands.inventory.port_states import read_connections, read_findings, read_ports
+from ko_tui.backend.commands.inventory import pod_survey
+from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.model.finding import Finding
 from ko_tui.cli.entry import main
 from tests.changed_model import NO_NODE, changed_model
@@ -24,10 +23,11 @@ __all__ = ["model"]
 
 def look(session: Session) -> list[dict[str, Finding]]:
     """Return the states after each part of what decides them."""
-    known = NetworkFacts()
-    return [
-        states for read in (read_ports, read_findings, read_connections) for states in read(session, known)
-    ]
+    survey = PodSurvey()
+    states = []
+    for read in (survey.read_ports, survey.read_findings, survey.read_connections):
+        read(session, None, lambda: states.append(survey.states()))
+    return states
 
 
 def test_the_states_of_the_model(model: Session) -> None:
@@ -80,19 +80,20 @@ def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) ->
 
 def test_unchanged_tables_keep_traces_current_during_the_pause(monkeypatch: pytest.MonkeyPatch) -> None:
     session = open_model()
-    facts = port_states.read_facts(session)
-    facts.pause_until = inf
-    monkeypatch.setattr(port_states, "is_followed", lambda _: True)
+    survey = PodSurvey()
+    survey.read_all(session)
+    survey._pause_until = inf
+    monkeypatch.setattr(pod_survey, "is_followed", lambda _: True)
 
     def is_confirmed_by(replica: Replica) -> bool:
         session.cache.put(("replica", "sb"), replica)
-        facts.read_at.clear()
-        list(read_connections(session, facts))
-        return "connections" in facts.read_at
+        survey.read_at.clear()
+        survey.read_connections(session)
+        return "connections" in survey.read_at
 
     database = session.database("sb")
     assert is_confirmed_by(Replica(database))
     assert not is_confirmed_by(Replica(database, doubt="No leader."))
-    assert not facts.is_outdated
+    assert not survey.is_outdated
     assert not is_confirmed_by(Replica(database.changed([("Logical_Flow", "new", {})])))
-    assert facts.is_outdated
+    assert survey.is_outdated

@@ -168,7 +168,8 @@ async def test_an_idle_pods_screen_shows_a_difference_soon_after_its_delay(
     async with screen_on_lab("pods") as driven:
 
         def is_reported() -> bool:
-            return "default/server" in driven.app.screen.state_reader.network_facts.differences
+            health = driven.app.screen.state_reader.survey.health
+            return any("default/server" in item.endpoints for item in health.differences if item.is_fault)
 
         await clock.pass_time(driven, 65)
         assert not is_reported()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -118,6 +119,40 @@ def test_commands_agree_with_real_packets(
     trace = TraceQuery((POD, *words)).run(open_session(SessionOptions(snapshot=saved)))
     assert not trace.ok
     assert key in [finding.key for finding in trace.findings]
+
+
+@contextmanager
+def without_dns_servers(lab: Lab) -> Iterator[None]:
+    """Disable the port of one DNS pod, and remove the address inside the other."""
+    port = "coredns-7d9c4-abcde.kube-system"
+    ip = partial(lab.run_in_pod, "kube-system/coredns-7d9c4-fghij", "ip")
+    lab.nbctl("--wait=hv", "lsp-set-enabled", port, "disabled")
+    try:
+        ip("addr", "del", "10.16.0.5/16", "dev", "eth0")
+        yield
+    finally:
+        lab.nbctl("--wait=hv", "clear", "Logical_Switch_Port", port, "enabled")
+        ip("addr", "replace", "10.16.0.5/16", "dev", "eth0")
+        ip("route", "replace", "default", "via", "10.16.0.1")
+
+
+@pytest.mark.slow
+def test_different_faults_of_both_dns_pods_are_an_outage(running_lab: RunningLab, line: CommandLine) -> None:
+    commands = (
+        ("status",),
+        ("pods", POD),
+        ("why", POD),
+        ("trace", POD, "svc/kube-system/kube-dns", "udp", "53"),
+    )
+    with without_dns_servers(running_lab.cluster):
+        status, pods, why, trace = (json.loads(line(running_lab, *words, "--json").out) for words in commands)
+    (dns,) = (check for check in status["connections"]["checks"] if check["target"] == "dns")
+    assert (status["severity"], dns["reached"], dns["partly"]) == ("critical", 0, 0)
+    for answer in (pods, why):
+        assert ("connection.dns", "critical") in [
+            (item["key"], item["severity"]) for item in answer["findings"]
+        ]
+    assert trace["verdict"] == "dropped"
 
 
 def test_pods_that_come_and_go_between_two_reads_have_no_problem(running_lab: RunningLab) -> None:

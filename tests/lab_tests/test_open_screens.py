@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.access.session import Session
-from ko_tui.backend.commands.inventory.port_states import read_states
+from ko_tui.backend.commands.inventory.pod_survey import read_states
 from ko_tui.backend.paths.reach.connectivity import watched_results
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.paths.trace.plan import prepare_trace, preview_plan

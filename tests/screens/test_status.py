@@ -333,7 +333,7 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         await driven.sees("client")
         reader = driven.app.screen.state_reader
         await driven.until(lambda: "findings" in reader.parts_read)
-        reader.network_facts.read_at["connections"] = now() - 190
+        reader.survey.read_at["connections"] = now() - 190
         driven.app.screen.update_title()
         await driven.sees("checked 3 min ago")
 

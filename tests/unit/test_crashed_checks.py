@@ -10,7 +10,7 @@ import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.access.source import RequestCancelledError
-from ko_tui.backend.commands.inventory.port_states import read_states
+from ko_tui.backend.commands.inventory.pod_survey import read_states
 from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.backend.commands.reach.reach_query import ReachResult
 from ko_tui.backend.commands.status import collect
@@ -61,9 +61,9 @@ def keys(findings: list[Finding]) -> set[str]:
     [
         ("map", "network.gateways.routes._faulty_routes"),
         ("pods dhcp-pod", "network.gateways.routes._faulty_routes"),
-        ("pods dhcp-pod", "commands.inventory.port_states._trace_targets"),
-        ("why default/client", "network.gateways.routes._faulty_routes"),
-        ("why default/client", "commands.inventory.port_states.pod_subjects"),
+        ("pods dhcp-pod", "commands.inventory.pod_survey.PolicyCheck"),
+        ("why default/client", "commands.inventory.pod_checks.PolicyCheck"),
+        ("why default/client", "commands.inventory.pod_checks.pod_subjects"),
         ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "paths.reach.tracer.plan_between"),
         (PING, "paths.diagnosis.details.policy_difference"),

@@ -39,7 +39,7 @@ def test_pods_with_problems(monkeypatch: pytest.MonkeyPatch) -> None:
         titles = zip(("default/client", "default/server"), directions(), strict=True)
         return {pod: Finding(Severity.CRITICAL, "broken", title) for pod, title in titles}
 
-    monkeypatch.setattr(pods, "port_states", port_states)
+    monkeypatch.setattr(pods.PodSurvey, "read_all", port_states)
     cluster = changed_model()
     names = in_each_language(lambda: [row.name for row in pods.Pods(problems=True).run(cluster).pods])
     assert names == [["server", "client"]] * len(LANGUAGES)

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from typing import ClassVar
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, plain_facts
@@ -79,16 +80,30 @@ def _fill(template: str, facts: Mapping[str, object], namespace: str) -> str:
     return tr(template, **{"namespace": namespace, **facts}) if template else ""
 
 
+class PodFinding(Finding, frozen=True):
+    """A finding with the ``brief`` text of its problem."""
+
+    brief: str = ""
+
+    not_in_json: ClassVar = ("brief",)
+    __hash__ = Finding.__hash__
+
+
 def pod_finding(problem: Problem, namespace: str) -> Finding:
     """Return the finding for a pod that a problem concerns. If it loses packets, it is critical for that pod."""
-    finding = finding_of(problem, namespace)
+    brief = _fill(problem.brief, problem.facts(), namespace)
+    finding = PodFinding(**asdict(finding_of(problem, namespace)), brief=brief)
     loses_packets = problem.verdict is Verdict.DROPPED and problem.severity is Severity.WARNING
     return replace(finding, severity=Severity.CRITICAL) if loses_packets else finding
 
 
-def brief_finding(problem: Problem, namespace: str) -> Finding:
-    """Return :func:`pod_finding` with a title that fits into a row."""
-    return replace(pod_finding(problem, namespace), title=tr(problem.brief, **problem.facts()))
+def in_brief(finding: Finding) -> Finding:
+    """Return a :func:`pod_finding` with a title that fits into a row, and any other as it is."""
+    return (
+        replace(finding, title=finding.brief)
+        if isinstance(finding, PodFinding) and finding.brief
+        else finding
+    )
 
 
 def path_finding(problem: Problem, verdict: Verdict | None, namespace: str) -> Finding:

@@ -5,7 +5,8 @@ A VM, a sandbox such as gVisor, and a DPDK application keep their addresses else
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from typing import TypeVar
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -55,6 +56,16 @@ def has_own_routes(model: Model, nic: Endpoint) -> bool:
     """Return whether annotations replace the routes that Kube-OVN gives a pod."""
     pod = _whole_pod(model, nic)
     return pod is not None and any(name.endswith(_ROUTE_ANNOTATIONS) for name in pod.annotations)
+
+
+def entered_pods(model: Model, nics: Iterable[Endpoint]) -> set[str]:
+    """Return the keys of the pods that the checks have looked into."""
+    entered = set()
+    for nic in nics:
+        with suppress(UnreadError):
+            pod_links(model, nic)
+            entered.add(nic.pod_key)
+    return entered
 
 
 def may_enter(model: Model, nic: Endpoint) -> bool:

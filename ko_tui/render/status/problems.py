@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.status.consequences import UNREACHABLE, Roots, connection_findings
+from ko_tui.backend.commands.status.consequences import UNREACHABLE, connection_findings
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.backend.paths.reach.failures import MAX_NAMED
 from ko_tui.i18n import tr
@@ -74,7 +74,7 @@ def assess(
     if tests is not None:
         entries.append(ListedProblem(tests, command="test"))
     if health is None and overview.connections is not None:
-        entries += map(_listed, connection_findings(overview.connections.value, Roots(())))
+        entries += map(_listed, connection_findings(overview.connections.value))
     entries = _worst_first([_with_age(entry, dns_age) for entry in entries])
     entries = [_with_onset(entry, observations, overview.time) for entry in entries]
     assessment = Assessment(overview, entries, dns_age)

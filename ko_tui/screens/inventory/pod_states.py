@@ -19,7 +19,7 @@ from ko_tui.widgets.bars import age_text
 if TYPE_CHECKING:
     from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
+    from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
     from ko_tui.backend.model.finding import Finding
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
@@ -34,7 +34,7 @@ class StateReader:
     def __init__(self, screen: WorkerScreen, show: Callable[[dict[str, Finding]], None]) -> None:
         self._screen = screen
         self._show_states = show
-        self.network_facts: NetworkFacts | None = None
+        self.survey: PodSurvey | None = None
         self.parts_read: set[str] = set()
         self._states: dict[str, Finding] = {}
         self._visible: Sequence[str] = ()
@@ -66,26 +66,21 @@ class StateReader:
     def prefer(self, keys: Sequence[str]) -> None:
         """Trace the connections of these endpoints before those of the others."""
         self._visible = keys
-        if self.network_facts is not None:
-            self.network_facts.visible = keys
+        if self.survey is not None:
+            self.survey.visible = keys
 
     def _read_in_thread(self, part: str, session: Session, cancel: Cancel) -> None:
-        from ko_tui.backend.commands.inventory import (  # the first paint must not wait for the backend
-            network_facts,
-            port_states,
-        )
+        from ko_tui.backend.commands.inventory.pod_survey import PodSurvey  # not before the first paint
 
-        facts = self.network_facts = self.network_facts or network_facts.NetworkFacts()
-        facts.visible = self._visible
+        survey = self.survey = self.survey or PodSurvey()
+        survey.visible = self._visible
+        stages = {
+            "ports": survey.read_ports,
+            "findings": survey.read_findings,
+            "connections": survey.read_connections,
+        }
         with short_switch_interval():
-            if part == "ports":
-                updates = port_states.read_ports(session, facts, cancel)
-            elif part == "findings":
-                updates = port_states.read_findings(session, facts, cancel)
-            else:
-                updates = port_states.read_connections(session, facts, cancel)
-            for states in updates:
-                self._screen.report_progress(cancel, states)
+            stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.states()))
 
     def _read_later(self, part: str, seconds: float) -> None:
         self._waiting.add(part)
@@ -95,7 +90,10 @@ class StateReader:
         if part == "ports" and part not in self.parts_read:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:
-            self._read_later("connections", self._screen.ko.timing.connections_delay)
+            if self.survey and self.survey.traces.connections:  # Status has loaded the flows
+                self.read("connections")
+            else:
+                self._read_later("connections", self._screen.ko.timing.connections_delay)
         self.parts_read.add(part)
         if self._screen.session is not None and self._screen.session.live:
             self._read_later(part, INTERVALS[part])
@@ -106,7 +104,7 @@ class StateReader:
 
     def update_age(self) -> None:
         """Show the states again if their age has changed. It is that of the oldest part."""
-        times = list(self.network_facts.read_at.values()) if self.network_facts is not None else []
+        times = list(self.survey.read_at.values()) if self.survey is not None else []
         read_at = min(times, default=0.0)
         age = age_text(read_at) if is_old(self._screen.session, read_at) or self._awaits_traces() else ""
         if age != self._age:
@@ -115,10 +113,9 @@ class StateReader:
 
     def _awaits_traces(self) -> bool:
         """Return whether a change in the cluster has not been traced for a while."""
-        facts = self.network_facts
-        if facts is None or not facts.is_outdated:
+        if self.survey is None or not self.survey.is_outdated:
             return False
-        return now() - facts.read_at.get("connections", inf) > OUTDATED_SECONDS
+        return now() - self.survey.read_at.get("connections", inf) > OUTDATED_SECONDS
 
     def _show(self) -> None:
         from ko_tui.backend.commands.inventory.port_states import with_age  # as above

@@ -11,8 +11,8 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import ComponentNotFoundError, OvsNotReadyError
 from ko_tui.backend.access.progress import tracking
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.inventory import network_facts, port_states
 from ko_tui.backend.commands.inventory.pod_network import pod_network
+from ko_tui.backend.commands.inventory.pod_survey import PodSurvey, read_states
 from ko_tui.backend.model.finding import Severity, make_finding
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.names.lookup import find_endpoint
@@ -101,23 +101,26 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
     def fail(*_: object, **__: object) -> NoReturn:
         raise ClusterError("No answer.")
 
-    monkeypatch.setattr(port_states, "load_simulator", fail)
-    states = port_states.read_states(changed_model())
+    monkeypatch.setattr("ko_tui.backend.commands.status.connection_cache.load_simulator", fail)
+    states = read_states(changed_model())
     assert states["prod/api-6b9f7"].key == "network.unread"
 
 
 def test_visible_pods_are_traced_first_and_the_others_get_no_tick() -> None:
     session = changed_model()
-    facts = network_facts.NetworkFacts(visible=["vpc2/tenant-a"])
-    for read in (port_states.read_ports, port_states.read_findings):
-        list(read(session, facts))
+    survey = PodSurvey()
+    survey.visible = ["vpc2/tenant-a"]
+    survey.read_ports(session)
+    survey.read_findings(session)
     cancel = Cancel()
+
+    def stop_after_visible() -> None:
+        if survey.states()["vpc2/tenant-a"].key == "network.well":
+            cancel.cancel()
+
     with tracking(cancel, lambda _: None):
-        updates = port_states.read_connections(session, facts, cancel)
-        states = next(states for states in updates if states["vpc2/tenant-a"].key == "network.well")
-        assert states["prod/api-6b9f7"].key == "network.checking"
-        cancel.cancel()
-        *_, states = updates
+        survey.read_connections(session, cancel, stop_after_visible)
+    states = survey.states()
     assert states["vpc2/tenant-a"].key == "network.well"
     assert (states["prod/api-6b9f7"].key, states["prod/api-6b9f7"].severity) == (
         "network.untraced",

@@ -13,11 +13,15 @@ from msgspec.structs import replace
 from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import Resource
 from ko_tui.backend.commands.inventory.network_map import NetworkMap
+from ko_tui.backend.commands.inventory.pod_checks import trace_nics
 from ko_tui.backend.commands.inventory.pods import Pods
-from ko_tui.backend.commands.inventory.port_states import endpoint_problems, port_states, read_facts
+from ko_tui.backend.commands.inventory.port_states import EndpointChecks, endpoint_findings, port_states
 from ko_tui.backend.commands.reach.reach_query import ReachQuery
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.render.folding import folded
 from ko_tui.render.lines import Line, plain
@@ -65,11 +69,14 @@ def test_a_policy_is_not_a_problem_of_its_pod(healthy: Session) -> None:
 
 
 def test_a_policy_does_not_hide_a_failed_read(healthy: Session) -> None:
-    facts = read_facts(healthy, only={"prod/db-0"})
-    facts.health = None
-    pod = next(end for end in facts.endpoints if end.key == "prod/db-0")
-    assert port_states([pod], facts)[pod.key].severity is Severity.UNKNOWN
-    assert [state.key for state in endpoint_problems(pod, facts)] == ["connection.blocked", "network.unread"]
+    pod = find_endpoint(healthy, "prod/db-0", "")
+    checks = EndpointChecks(CheckResult(unread={None: [UnreadError("timed out", is_error=True)]}))
+    traces = trace_nics(healthy, [pod], checks.result, None)
+    assert port_states([pod], checks, traces)[pod.key].severity is Severity.UNKNOWN
+    assert [state.key for state in endpoint_findings(pod, checks, traces)] == [
+        "connection.blocked",
+        "network.unread",
+    ]
 
 
 def test_separate_vpcs_may_overlap(healthy: Session) -> None:

@@ -12,7 +12,7 @@ from ko_tui.backend.access.replicas import heavy_reads
 from ko_tui.backend.access.replicas.heavy_reads import ReadPausedError
 from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import ExecInterruptedError, ExecResult, ExecTimeoutError
-from ko_tui.backend.commands.inventory import network_facts, port_states
+from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.flows.logical import flow_counts
@@ -57,12 +57,12 @@ def test_no_server_counts_flows() -> None:
 @pytest.mark.parametrize("cells", [LARGE, SMALL])
 def test_pods_pauses_after_a_copy_has_failed(cells: int, monkeypatch: pytest.MonkeyPatch) -> None:
     session, source = with_cells(cells)
-    known = network_facts.NetworkFacts()
-    list(port_states.read_ports(session, known))
+    survey = PodSurvey()
+    survey.read_ports(session)
     session.cache.forget(("replica", "sb"))
     monkeypatch.setattr(session, "has_saved_databases", False)  # the copy is then empty, which is an error
-    list(port_states.read_connections(session, known))
-    list(port_states.read_connections(session, known))
+    survey.read_connections(session)
+    survey.read_connections(session)
     assert source.count("gzip") == 1
 
 

@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
 from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.session import Session, open_session
-from ko_tui.backend.commands.inventory.port_states import read_states
+from ko_tui.backend.commands.inventory.pod_survey import read_states
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.state.controller import controller_flags, controller_release

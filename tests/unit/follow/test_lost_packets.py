@@ -15,11 +15,11 @@ from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.capture.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
 from ko_tui.backend.commands.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
-from ko_tui.backend.commands.follow import health, kernel_drops, leg, switch
+from ko_tui.backend.commands.follow import kernel_drops, switch
 from ko_tui.backend.commands.follow.arrival import find_doubt
 from ko_tui.backend.commands.follow.capture_filter import capture_filter
 from ko_tui.backend.commands.follow.counts import count_packets
-from ko_tui.backend.commands.follow.evidence import LossEvidence
+from ko_tui.backend.commands.follow.evidence import LossEvidence, known_cause
 from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS, KernelCounter
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
@@ -30,9 +30,12 @@ from ko_tui.backend.commands.follow.query import Follow, trace_to_follow
 from ko_tui.backend.commands.follow.sampling import choose_sample_rate
 from ko_tui.backend.commands.follow.stale_mac import compare_macs
 from ko_tui.backend.commands.query import Frontend, to_json
-from ko_tui.backend.commands.status.model import Health
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.switch_ports import SwitchPort, SwitchPorts
+from ko_tui.backend.network.nodes.daemons import SwitchSilent
+from ko_tui.backend.network.ports.interface import InterfaceDown
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.frame import frame
@@ -40,8 +43,11 @@ from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
+from tests.changed_rows import ChangedCluster
 from tests.saved import open_model
+from tests.support.examples.nodes import NODE
 from tests.support.followed_paths import CLIENT, ECHO_REQUEST, RECEIVED, SENT, SERVER, Node, loss_of, way
+from tests.unit.network.questions import fail_commands, make
 
 
 def seen(node: str, number: int, time: float) -> ObservedPacket:
@@ -60,7 +66,9 @@ def session() -> Iterator[Session]:
 
 @pytest.fixture(autouse=True)
 def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
+    monkeypatch.setattr(
+        "ko_tui.backend.commands.follow.evidence.check_subjects", lambda *_, **__: CheckResult()
+    )
 
 
 def test_other_clients_do_not_fill_the_captures(session: Session) -> None:
@@ -553,34 +561,32 @@ def test_a_pod_that_sends_larger_packets_than_its_node_takes(mtu: int, lost: int
 
 
 def test_evidence_that_cannot_be_read_is_reported(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    def fail(*_: object, **__: object) -> Health:
-        raise ClusterError("No access.")
-
-    monkeypatch.setattr(health, "collect_health", fail)
-    path = way(session, "default/client default/web-0", CLIENT, SERVER)
-    assert found(path, (3, 3)).key == "follow.no_answer"
-    assert health.cause_from_status(Node({}), path) is None
-    assert [(finding.severity, finding.facts["name"]) for finding in path.unread] == [
-        ("unknown", "ko-tui status")
-    ]
+    monkeypatch.undo()
+    cluster = ChangedCluster(MODEL)
+    fail_commands(cluster, "dump-aggregate", ClusterError("No access."))
+    path = way(session, "default/client default/web-1", CLIENT, SERVER)
+    assert known_cause(cluster.session, path, NODE) is None
+    assert [(finding.severity, finding.facts["node"]) for finding in path.unread] == [("unknown", NODE)]
 
 
 @pytest.mark.parametrize(
-    ("key", "objects", "is_cause"),
+    ("problem", "node", "key"),
     [
-        ("chassis.silent", ["b"], True),
-        ("chassis.silent", ["c"], False),
-        ("port.down", ["default/web-0"], True),
+        (SwitchSilent, NODE, "chassis.silent"),
+        (SwitchSilent, "kube-ovn-worker", None),
+        (InterfaceDown, "", "port.down"),
     ],
 )
-def test_a_finding_of_status_is_chosen_by_its_objects(
-    session: Session, monkeypatch: pytest.MonkeyPatch, key: str, objects: list[str], is_cause: bool
+def test_a_cause_is_on_the_given_node_or_at_an_end(
+    session: Session, monkeypatch: pytest.MonkeyPatch, problem: type[Problem], node: str, key: str | None
 ) -> None:
-    finding = Finding(Severity.CRITICAL, key, "b", facts={"objects": objects})
-    monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0, findings=[finding]))
-    monkeypatch.setattr(leg, "tunnel_address", lambda *_: "172.18.0.2")
-    path = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
-    assert found(path, (3, 3, 0, 0)).key == (key if is_cause else "follow.tunnel")
+    monkeypatch.undo()
+    cluster = ChangedCluster(MODEL)
+    make(cluster, problem)
+    finding = known_cause(
+        cluster.session, way(session, "default/client default/multi-peer", CLIENT, SERVER), node
+    )
+    assert (finding and finding.key) == key
 
 
 def test_the_result_has_the_loss_as_a_finding(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:

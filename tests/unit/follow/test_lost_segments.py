@@ -11,12 +11,11 @@ import pytest
 from ko_tui.backend.access.session import Session
 from ko_tui.backend.commands.capture.decode import decode
 from ko_tui.backend.commands.capture.pcap import CapturedPacket
-from ko_tui.backend.commands.follow import health
 from ko_tui.backend.commands.follow.counts import count_packets
 from ko_tui.backend.commands.follow.model import Gap, ObservedPacket, PathCapture
 from ko_tui.backend.commands.follow.query import follow_result
 from ko_tui.backend.commands.follow.segments import is_full_speed
-from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain
 from tests.saved import open_model
@@ -39,7 +38,9 @@ def session() -> Iterator[Session]:
 
 @pytest.fixture(autouse=True)
 def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
+    monkeypatch.setattr(
+        "ko_tui.backend.commands.follow.evidence.check_subjects", lambda *_, **__: CheckResult()
+    )
 
 
 def captured(

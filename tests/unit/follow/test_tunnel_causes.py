@@ -24,7 +24,7 @@ from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.commands.capture.pcap import PcapStream
 from ko_tui.backend.commands.drops.counters import DropReport
-from ko_tui.backend.commands.follow import health, recorder
+from ko_tui.backend.commands.follow import recorder
 from ko_tui.backend.commands.follow.counts import count_packets
 from ko_tui.backend.commands.follow.evidence import LossEvidence
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
@@ -32,7 +32,7 @@ from ko_tui.backend.commands.follow.loss import find_loss
 from ko_tui.backend.commands.follow.model import CapturePoint, Gap, ObservedPacket, PathCapture
 from ko_tui.backend.commands.follow.nodes import NodeInterfaces, Tap, WatchedNodes
 from ko_tui.backend.commands.follow.tunnel.xfrm import find_policy
-from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import parse_line
@@ -106,7 +106,9 @@ def two_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     ) -> None:
         on_packets(list(PcapStream().feed(b64decode(cluster.case[pod.name]["pcap"]))))
 
-    monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
+    monkeypatch.setattr(
+        "ko_tui.backend.commands.follow.evidence.check_subjects", lambda *_, **__: CheckResult()
+    )
     monkeypatch.setattr(recorder, "run_tcpdump", replay_capture)
 
 

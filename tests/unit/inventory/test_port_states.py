@@ -6,36 +6,71 @@ import pytest
 
 from ko_tui.backend.access.session import Session
 from ko_tui.backend.commands.history.past_state import cluster_at
-from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
-from ko_tui.backend.commands.inventory.port_states import port_states, read_states, with_age
-from ko_tui.backend.commands.status.connection_cache import check_connections
-from ko_tui.backend.commands.status.model import ChassisHealth, Health
-from ko_tui.backend.model.state.port_bindings import port_bindings
+from ko_tui.backend.commands.inventory.pod_survey import PodSurvey, read_states
+from ko_tui.backend.commands.inventory.port_states import (
+    EndpointChecks,
+    EndpointTraces,
+    port_states,
+    with_age,
+)
+from ko_tui.backend.commands.status.connection_cache import current_traces
+from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.nodes import OPEN_VSWITCH
+from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.ports.subject import Port
 from ko_tui.render.endpoint import state_piece
+from ko_tui.render.status.observations import StatusObservations
+from ko_tui.render.status.problems import assess
+from tests.saved import open_model
 from tests.support.model_session import model
 
 __all__ = ["model"]
 
 
-def all_traced(model: Session, health: Health) -> NetworkFacts:
-    """Return the facts after the connections of every endpoint were traced without a finding."""
-    traced = {endpoint.key: endpoint.uid for endpoint in model.inventory().endpoints}
-    return NetworkFacts(port_bindings(model), health, traced=traced, tracing_done=True, traced_on=[model])
+def state_of_client(model: Session, checks: EndpointChecks) -> Finding | None:
+    return port_states(model.inventory().endpoints, checks, EndpointTraces()).get("default/client")
 
 
-def test_what_cannot_be_read_is_unknown(model: Session) -> None:
-    ends = model.inventory().endpoints
-    assert "default/client" not in port_states(ends, NetworkFacts())
-    unread = NetworkFacts(port_bindings(model), Health(0.0, unread={"ports": "timeout"}), complete=True)
-    for known in (NetworkFacts(complete=True), unread):
-        assert port_states(ends, known)["default/client"].title == "could not be read"
+@pytest.mark.parametrize(
+    ("subject", "is_error", "key"),
+    [
+        (None, True, "network.unread"),
+        (Port.named("a"), False, "network.unread"),
+        (row_subject("NetworkPolicy", "a/b"), True, "network.unread"),
+        (row_subject("NetworkPolicy", "a/b"), False, "network.checking"),
+    ],
+)
+def test_what_cannot_be_read_is_unknown(
+    model: Session, subject: Subject | None, is_error: bool, key: str
+) -> None:
+    result = CheckResult(unread={subject: [UnreadError("timed out", is_error=is_error)]})
+    state = state_of_client(model, EndpointChecks(result))
+    assert state and state.key == key
 
 
 def test_no_tick_until_the_connections_are_judged(model: Session) -> None:
-    state = port_states(model.inventory().endpoints, NetworkFacts(port_bindings(model), Health(0.0)))[
-        "default/client"
-    ]
+    assert state_of_client(model, EndpointChecks(CheckResult(), is_preliminary=True)) is None
+    state = state_of_client(model, EndpointChecks(CheckResult()))
     assert state_piece(state, brief=False) == ("… checking connections", "dim")
+
+
+def test_status_and_pods_share_their_results_and_their_count() -> None:
+    session = open_model()
+    overview = read_overview(session)
+    trace_overview(session, overview)
+    survey = PodSurvey()
+    survey.read_ports(session)
+    serious = [state for state in survey.states().values() if state.severity in ("critical", "warning")]
+    assert (
+        len(serious) == assess(with_last_connections(session, overview), StatusObservations()).problems == 2
+    )
+    shared = survey.traces.connections
+    survey.read_all(session)
+    assert survey.traces.connections is shared
 
 
 def test_an_old_state_has_its_age_in_place_of_the_tick(model: Session) -> None:
@@ -45,9 +80,9 @@ def test_an_old_state_has_its_age_in_place_of_the_tick(model: Session) -> None:
 
 
 def test_a_node_that_a_snapshot_lacks_is_not_recorded(model: Session) -> None:
-    lacking = ChassisHealth("kube-ovn-worker", True, problem="not in the file", unreached="save it again")
-    known = NetworkFacts(port_bindings(model), Health(0.0, chassis=[lacking]), is_saved=True)
-    assert port_states(model.inventory().endpoints, known)["default/client"].key == "network.unrecorded"
+    lacking = UnreadError("not in the file", source=OPEN_VSWITCH, node="kube-ovn-worker")
+    state = state_of_client(model, EndpointChecks(CheckResult(unread={None: [lacking]}), is_saved=True))
+    assert state and state.key == "network.unrecorded"
 
 
 def test_of_an_earlier_time_only_the_databases_are_judged(model: Session) -> None:
@@ -56,7 +91,7 @@ def test_of_an_earlier_time_only_the_databases_are_judged(model: Session) -> Non
     assert states["default/client"].key == "network.unrecorded"
     assert states["default/pending"].key == "network.port.absent"
     assert states["vpc2/tenant-b"].key == "port.unbound"
-    assert check_connections(earlier, None).check("dns").cut_off == ["default/web-0"]
+    assert current_traces(earlier, None).connections.check("dns").cut_off == ["default/web-0"]
 
 
 @pytest.mark.sample(every=2)

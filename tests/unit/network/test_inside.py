@@ -8,10 +8,14 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.source import ForbiddenError
-from ko_tui.backend.commands.inventory.port_states import port_states, read_facts
+from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
+from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.budget import MAX_POD_EXECS, MAX_UNREADY, choose_pods
+from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.network.ports import inside
 from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import ClusterError
 from tests.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
@@ -80,7 +84,24 @@ def test_failed_read_is_unknown_and_forbidden_one_is_left_out(
 ) -> None:
     make(cluster, inside.AddressRemoved)
     fail_commands(cluster, "/web ip", error)
-    facts = read_facts(cluster.session, only={POD})
-    facts.is_saved = False
-    state = port_states(facts.endpoints, facts)[POD]
+    survey = PodSurvey({POD})
+    survey.read_all(cluster.session)
+    survey.checks = replace(survey.checks, is_saved=False)
+    state = survey.states()[POD]
     assert state.key == ("network.inside_unread" if is_unread else "network.inside_skipped")
+
+
+@pytest.mark.parametrize("words", [(POD, "tcp", "8080"), ("svc/default/web", "tcp", "80")])
+def test_unknown_verdict_on_the_reply_is_no_tick(cluster: ChangedCluster, words: tuple[str, ...]) -> None:
+    """Without a default route, the reply to another subnet depends on a lookup, which fails."""
+    source = find_endpoint(cluster.session, "default/dhcp-pod", "")
+    fail_commands(cluster, f"route get {source.ips[0]}", ClusterError("No response."))
+    make(cluster, inside.NoDefaultRoute)
+    trace = TraceQuery((source.key, *words)).run(cluster.session)
+    (result,) = reach(
+        cluster.session, parse_words(["all", *words]), is_source=lambda end: end.key == source.key
+    )
+    if words[0] == POD:
+        assert (trace.ok, result.reached, result.key) == (None, None, inside.NoDefaultRoute.key)
+    else:
+        assert "10.16.0.13:8080" in result.unknown

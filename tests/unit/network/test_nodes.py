@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.access.source import Cancel, ExecResult, ExecTimeoutError, ForbiddenError
 from ko_tui.backend.commands.follow.prediction import predict_drop
-from ko_tui.backend.commands.inventory.port_states import read_states
+from ko_tui.backend.commands.inventory.pod_survey import read_states
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import check_all
@@ -120,7 +120,7 @@ def test_status_of_a_controller_that_is_down(
     cluster: ChangedCluster, problem: type[Problem], state: str
 ) -> None:
     make(cluster, problem)
-    health = collect_health(cluster.session, StatusScope(nodes=[NODE], packets=True))
+    health = collect_health(cluster.session, StatusScope(nodes=[NODE]))
     (row,) = health.chassis
     assert (row.controller, row.is_healthy) == (state, False)
     (finding,) = (finding for finding in health.findings if finding.key == problem.key)

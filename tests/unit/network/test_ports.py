@@ -8,7 +8,7 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.findings import brief_finding, finding_of
+from ko_tui.backend.model.findings import finding_of, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes import daemons
@@ -79,7 +79,7 @@ def test_only_a_loss_is_critical_for_the_pod(
     cluster: ChangedCluster, problem: type[Problem], severity: Severity
 ) -> None:
     make(cluster, problem)
-    assert [brief_finding(found, "kube-system").severity for found in checked(cluster).problems] == [severity]
+    assert [pod_finding(found, "kube-system").severity for found in checked(cluster).problems] == [severity]
 
 
 def test_unbound_port_on_an_unread_node_leads_to_why(cluster: ChangedCluster) -> None:

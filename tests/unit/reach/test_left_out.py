@@ -14,7 +14,7 @@ from ko_tui.backend.access.replicas.replica import Replica
 from ko_tui.backend.access.session import Session, open_session
 from ko_tui.backend.access.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
-from ko_tui.backend.commands.inventory import port_states
+from ko_tui.backend.commands.inventory import pod_survey
 from ko_tui.backend.commands.inventory.pods import Pods
 from ko_tui.backend.commands.inventory.whois import Whois
 from ko_tui.backend.commands.inventory.why import Why
@@ -147,7 +147,7 @@ def test_a_stale_copy_turns_a_yes_into_unknown(model: Session, query: Query[Resu
 def test_a_pod_gets_no_tick_from_a_stale_copy(model: Session) -> None:
     put_in_doubt(model)
     (row,) = Pods("~^default/client$").run(model).pods
-    assert (row.network, row.check) == (Severity.UNKNOWN, "network.stale")
+    assert (row.network, row.check) == (Severity.UNKNOWN, "database.stale")
 
 
 def test_a_snapshot_keeps_the_doubt(model: Session, tmp_path: Path) -> None:
@@ -232,7 +232,7 @@ def test_cancelled_pods_are_not_called_unreadable(model: Session, monkeypatch: p
         cancel.cancel()
         raise RequestCancelledError("Stopped.")
 
-    monkeypatch.setattr(port_states, "collect_health", interrupt)
+    monkeypatch.setattr(pod_survey, "collect_health", interrupt)
     assert keys(Pods("~^default/client$").run(model)) == {"network.cancelled"}
 
 

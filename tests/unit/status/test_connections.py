@@ -7,14 +7,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import ENDPOINT_SLICES
-from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
-from ko_tui.backend.commands.inventory.port_states import _state_without_faults, read_states
+from ko_tui.backend.commands.inventory.pod_survey import read_states
 from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.status import connection_cache as traced
 from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
-from ko_tui.backend.commands.status.consequences import Roots, connection_findings, without_false_intent
+from ko_tui.backend.commands.status.consequences import connection_findings, with_problems
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.model.checks import CheckResult, check_subjects
@@ -25,9 +25,8 @@ from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.model.state.controller import controller_release
-from ko_tui.backend.model.state.port_bindings import port_bindings
-from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.summary import ControlPlane
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time
@@ -60,9 +59,9 @@ def test_dns_pods_without_a_node_are_the_root_cause(unbound: int, severity: str,
 @pytest.mark.parametrize("file", ["real-v1.16.2.kosnap", "installs/cilium.kosnap"])
 def test_what_an_object_is_meant_to_block_is_no_problem(file: str) -> None:
     """A private Subnet, an egress policy, and an ACL of a Subnet that drops the replies."""
-    connections = traced.check_connections(ChangedCluster(str(FOLDER / file)).session, None)
+    connections = traced.current_traces(ChangedCluster(str(FOLDER / file)).session, None).connections
     assert connections.check("api").blocked_by_policy
-    assert not connection_findings(connections, Roots(()))
+    assert not connection_findings(connections)
 
 
 def test_an_install_with_policies_is_healthy() -> None:
@@ -71,20 +70,31 @@ def test_an_install_with_policies_is_healthy() -> None:
     assert result.connections is not None and result.connections.check("dns").reached
 
 
+def failure_of(name: str, reason: str, cause: ObjectRef | None = None) -> FailedPodConnection:
+    pod = Endpoint("pod", name, namespace="a")
+    return FailedPodConnection(pod.key, "dns", reason, "", cause, is_intended=bool(cause), ends=[pod])
+
+
+class AnyDifference(Difference, frozen=True):
+    key = title = "drift.x"
+
+
 def test_a_policy_with_missing_rows_intends_nothing_for_its_pods() -> None:
-    failures = [
-        FailedPodConnection(pod, "dns", "acl", "", POLICY, is_intended=True, involved=(pod,))
-        for pod in ("a/1", "a/2")
-    ]
-    roots = Roots([Finding(Severity.WARNING, "drift.x", "", facts={"affected": ["a/1"]}, cause=POLICY)])
-    connections = without_false_intent(PodConnections([TargetCheck("dns", 9, failures=failures)]), roots)
-    (finding,) = connection_findings(connections, roots)
+    problem = AnyDifference(
+        row_subject(POLICY.kind, POLICY.path), type="missing", table="ACL", affected=["a/1"]
+    )
+    check = TargetCheck("dns", 9, failures=[failure_of(name, "acl", POLICY) for name in "12"])
+    connections = with_problems(PodConnections([check]), CheckResult([problem]))
+    (finding,) = connection_findings(connections, cluster_findings([problem], {}, ""))
     assert (finding.facts["objects"], finding.facts["caused_by"]) == (["a/1"], "drift.x")
 
 
-def test_an_acl_does_not_explain_another_loss_of_its_pods() -> None:
-    acl = Finding(Severity.WARNING, "drift.x", "", facts={"affected": ["a/1"]}, cause=ObjectRef("ACL", "1"))
-    assert Roots([acl]).of(FailedPodConnection("a/1", "gateway", "no_route", "", involved=("a/1",))) is None
+@pytest.mark.parametrize("kind", ["ACL", "Subnet"])
+def test_an_acl_does_not_explain_another_loss_of_its_pods(kind: str) -> None:
+    problem = AnyDifference(row_subject(kind, "1"), type="unowned", table="ACL", affected=["a/1"])
+    check = TargetCheck("dns", 9, failures=[failure_of("1", "no_route")])
+    (failure,) = with_problems(PodConnections([check]), CheckResult([problem])).failures()
+    assert (failure.problem is None) == (kind == "ACL")
 
 
 def test_a_root_is_as_serious_as_its_consequences_and_comes_before_them() -> None:
@@ -116,7 +126,7 @@ def test_a_service_with_none_of_its_endpoints_is_critical() -> None:
 
 
 def test_a_pod_with_an_unknown_connection_is_named() -> None:
-    checks = traced.check_connections(ChangedCluster().session, None).checks
+    checks = traced.current_traces(ChangedCluster().session, None).connections.checks
     assert {check.target: check.first_unknown for check in checks}["dns"] == "under/edge"
 
 
@@ -129,12 +139,12 @@ def test_an_egress_policy_does_not_mark_the_destinations() -> None:
 def test_an_unchanged_cluster_is_traced_once_and_a_large_one_on_request() -> None:
     session = changed_model()
     large = Health(0.0, plane=ControlPlane(logical_flows=10**6))
-    skipped = traced.check_connections(session, large)
+    skipped = traced.current_traces(session, large).connections
     assert skipped.not_checked and not (skipped.checks or skipped.is_error)
-    first = traced.check_connections(session, large, any_size=True)
+    first = traced.current_traces(session, large, any_size=True).connections
     assert first.check("dns").cut_off == ["default/web-0"]
     session.cache.put(traced._KEY, replace(session.cache.peek(traced._KEY).value, pause_until=0))  # type: ignore[union-attr]
-    assert traced.check_connections(session, large, any_size=True) is first
+    assert traced.current_traces(session, large, any_size=True).connections is first
 
 
 def test_why_traces_to_the_gateway() -> None:
@@ -213,11 +223,3 @@ def test_a_selector_that_no_longer_matches_is_not_a_service_scaled_to_zero() -> 
     assert _lost(cluster) == ["kube-system/kube-dns"]
     cluster.delete_object("Pod", DNS_POD)
     assert not _lost(cluster)
-
-
-@pytest.mark.parametrize(("is_error", "key"), [(True, "network.unread"), (False, "network.well")])
-def test_a_kind_that_could_not_be_read_leaves_pods_unknown(is_error: bool, key: str) -> None:
-    error = UnreadError("timed out", is_error=is_error)
-    health = Health(0.0, checked=CheckResult(unread={row_subject("NetworkPolicy", "a/b"): [error]}))
-    state = _state_without_faults(NetworkFacts(port_bindings(changed_model()), health, complete=True))
-    assert state is not None and state.key == key

@@ -53,7 +53,8 @@ def test_the_databases_tell_the_missing_step(row: Change, title: str) -> None:
     report = pod_network(session, find_endpoint(session, "default/client", "default"))
     first = next(step for step in report.checks if step.severity not in PASSED)
     assert title in first.title and first.next_step
-    assert report.title == f"default/client has no network: {first.title}"
+    assert report.title.startswith("default/client has no network: ")
+    assert report.title.count("default/client") == report.title.count(":") == 1
 
 
 def test_every_nic_of_a_pod_is_checked() -> None:

@@ -12,11 +12,10 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.session import Session, open_session
 from ko_tui.backend.access.source import PODS as POD_RESOURCE
-from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
 from ko_tui.backend.commands.inventory.pod_network import pod_network
 from ko_tui.backend.commands.inventory.pod_requests import find_refusal
-from ko_tui.backend.commands.inventory.port_states import read_ports
-from ko_tui.backend.commands.status.connection_cache import check_connections
+from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
+from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.model.finding import PASSED, Severity
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.state.pod_messages import failed_attempt
@@ -59,8 +58,10 @@ def test_a_requested_address_is_not_shown_as_assigned(session: Session) -> None:
 def test_pods_beyond_the_limit_are_marked_as_not_looked_up(
     session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.commands.inventory.port_states.MAX_EXPLAINED", 1)
-    *_, states = read_ports(session, NetworkFacts())
+    monkeypatch.setattr("ko_tui.backend.commands.inventory.missing_steps.MAX_EXPLAINED", 1)
+    survey = PodSurvey()
+    survey.read_ports(session)
+    states = survey.states()
     keys = [states[case.path].key for case in PODS]
     assert keys.count("network.unexplained") >= len(PODS) - 1
 
@@ -73,7 +74,7 @@ def test_an_obstacle_that_the_error_does_not_confirm_is_not_blamed(session: Sess
 
 
 def test_only_a_vpc_with_dns_of_its_own_is_checked_for_dns(session: Session) -> None:
-    failures = check_connections(session, None).check("dns").failures
+    failures = current_traces(session, None).connections.check("dns").failures
     assert {failure.pod: failure.destination for failure in failures} == {
         "tenant-b/b1": "svc/kube-system/slr-vpc-dns-b"
     }

@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
-from ko_tui.backend.commands.status.consequences import Roots, connection_findings
+from ko_tui.backend.commands.status.consequences import connection_findings
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.commands.status.overview import Overview, RecentChanges
 from ko_tui.backend.commands.status.timeline import extend_timeline
@@ -66,7 +66,7 @@ def overview(ago: float = 0, dns: PodConnections | None = None, **changes: Any) 
             components=[ComponentHealth("ovs-ovn", "DaemonSet", 1, 1, 1, 0)],
         ),
         "chassis": [ChassisHealth("n1", True, lag=0, controller="connected")],
-        "findings": connection_findings(dns, Roots(())) if dns else [],
+        "findings": connection_findings(dns) if dns else [],
     }
     return Overview(NOW - ago, Health(NOW - ago, **parts | changes), dns and Cached(dns, NOW))
 

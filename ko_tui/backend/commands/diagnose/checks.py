@@ -21,7 +21,7 @@ from ko_tui.backend.commands.diagnose.check_groups import CheckGroup, run_groups
 from ko_tui.backend.commands.diagnose.node_settings import NODE_CHECKERS, settings_groups
 from ko_tui.backend.commands.diagnose.pinger import PINGER, run_pingers, validate_targets
 from ko_tui.backend.commands.status.collect import collect_health
-from ko_tui.backend.commands.status.connection_cache import check_connections
+from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
@@ -141,7 +141,7 @@ def _cluster_groups(
             if chassis.unreached:
                 silent.add(chassis.node, chassis.problem)
         is_source = partial(_is_in_scope, frozenset(nodes), subnet)
-        connections = check_connections(cluster, health, is_source=is_source, cancel=cancel)
+        connections = current_traces(cluster, health, is_source=is_source, cancel=cancel).connections
         health = with_connections(cluster, health, connections)
         checks = [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
         if connections.not_checked and not connections.is_error:

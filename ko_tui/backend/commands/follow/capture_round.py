@@ -15,7 +15,6 @@ from ko_tui.backend.commands.follow.arrival import needs_more_packets
 from ko_tui.backend.commands.follow.capture_filter import capture_filter
 from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
 from ko_tui.backend.commands.follow.counts import count_packets, has_unmatched_packets
-from ko_tui.backend.commands.follow.health import prefetch_health
 from ko_tui.backend.commands.follow.kernel_drops import MAX_RETRANSMISSIONS
 from ko_tui.backend.commands.follow.loss import find_loss
 from ko_tui.backend.commands.follow.model import ENOUGH, PathCapture
@@ -104,7 +103,6 @@ class CaptureRound:
         # Packets that are already under way would seem to be missing at the first point.
         self._wait(lambda: self._probe.count > 0, _TRANSIT_SECONDS)
         self._start = time.monotonic()
-        prefetch_health(self._cluster, list(self._nodes.interfaces))
         if self._probe.count:
             self._send_probe(delay)
         else:

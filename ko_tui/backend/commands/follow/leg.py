@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.follow.conntrack import check_conntrack_table
-from ko_tui.backend.commands.follow.evidence import LossEvidence, diagnose_small_sample
-from ko_tui.backend.commands.follow.health import cause_from_status, nodes_with
+from ko_tui.backend.commands.follow.evidence import (
+    LossEvidence,
+    diagnose_small_sample,
+    known_cause,
+    nodes_with,
+)
 from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.model import MIN_MTU, CapturePoint, Leg, cause
 from ko_tui.backend.commands.follow.ports import check_link, check_ports
@@ -56,18 +60,18 @@ def _cause_from_trace(leg: Leg, evidence: LossEvidence) -> Finding | None:
     gateway = path.arp_node or gateway_node(path.result.traced)
     # Neighbour solicitations of IPv6 are not captured, so their absence means nothing.
     key = "next_hop" if path.arp_node or ":" in path.packet.ip_src else "no_arp"
-    return cause_from_status(evidence.cluster, path, gateway) or cause(key, node=gateway)
+    return known_cause(evidence.cluster, path, gateway) or cause(key, node=gateway)
 
 
 def _explain_loss_between_nodes(cluster: Cluster, leg: Leg) -> Finding:
     here = leg.start.node
     there = leg.end.node
     if not leg.arrived_sizes:
-        if finding := cause_from_status(cluster, leg.path, here, there):
+        if finding := known_cause(cluster, leg.path, here, there):
             return finding
         source = tunnel_address(cluster, here)
         return cause("tunnel", here=here, there=there, source=source, target=tunnel_address(cluster, there))
-    if finding := cause_from_status(cluster, leg.path):
+    if finding := known_cause(cluster, leg.path):
         return finding
     smallest_lost = min(leg.missing.values())
     if leg.loses_only_large_packets and smallest_lost > MIN_MTU:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Literal
 
@@ -10,6 +10,7 @@ from msgspec import Struct, field
 from msgspec.structs import asdict, replace
 
 from ko_tui.backend.commands.capture.decode import DecodedPacket, IcmpHeader, PacketId
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Finding, Severity, unread
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.catalog import text_for
@@ -147,6 +148,7 @@ class PathCapture(Struct):
     unexpected_delivery: Finding | None = None  # why packets arrive that OVN should drop
     notes: list[str] = field(default_factory=list)
     unread: list[Finding] = field(default_factory=list)  # evidence that could not be read
+    checked: dict[Hashable, CheckResult] = field(default_factory=dict)  # by their subjects
 
     @property
     def packet(self) -> Packet:

@@ -7,8 +7,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.follow.evidence import LossEvidence
-from ko_tui.backend.commands.follow.health import cause_from_status, find_unready_nat_rule
+from ko_tui.backend.commands.follow.evidence import LossEvidence, check_for_path, known_cause
 from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.model import ENOUGH, PLACEHOLDER_MAC, PathCapture, cause
 from ko_tui.backend.commands.follow.netns_checks import check_receiver_settings, check_sender_netns
@@ -17,7 +16,10 @@ from ko_tui.backend.commands.follow.segments import capture_tolerance
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.model.state.switch_ports import BRIDGE
+from ko_tui.backend.network.objects.readiness import NatUnready
+from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol
 from ko_tui.ovn.verdict import Verdict
 
@@ -89,7 +91,7 @@ def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) ->
     return (
         _check_next_hop_mac(cluster, path)
         or _check_snat(cluster, path, exit_name)
-        or cause_from_status(cluster, path, exit_point.node)
+        or known_cause(cluster, path, exit_point.node)
         or cause("outside", node=exit_name, source=", ".join(sorted(path.egress_sources)))
     )
 
@@ -108,9 +110,20 @@ def _check_next_hop_mac(cluster: Cluster, path: PathCapture) -> Finding | None:
     return cause("unknown_mac", node=exit_point.node, mac=mac) if learned and mac not in learned else None
 
 
+def _unready_nat_rule(cluster: Cluster, path: PathCapture) -> NatUnready | None:
+    """Return the problem of a NAT rule for the path's source that is not ready."""
+    source = path.result.plan.source
+    for problem in check_for_path(cluster, path, (), ObjectStatus):
+        if isinstance(problem, NatUnready) and problem.serves:
+            is_named = problem.serves in (source.switch, source.lsp)
+            if is_named or in_networks(path.packet.ip_src, problem.serves):
+                return problem
+    return None
+
+
 def _check_snat(cluster: Cluster, path: PathCapture, exit_name: str) -> Finding | None:
     """Return a finding if the source's NAT rule is not ready, or packets leave with their overlay address."""
-    if rule := find_unready_nat_rule(cluster, path):
+    if rule := _unready_nat_rule(cluster, path):
         return cause(
             "not_ready",
             node=exit_name,

@@ -14,8 +14,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.drops.counters import read_drop_counters
-from ko_tui.backend.commands.follow.evidence import LossEvidence
-from ko_tui.backend.commands.follow.health import nodes_with
+from ko_tui.backend.commands.follow.evidence import LossEvidence, nodes_with
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
 from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.commands.follow.points import nodes_to_watch

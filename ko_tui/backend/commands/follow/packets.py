@@ -18,7 +18,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow.capture_round import CaptureRound, RoundOptions
 from ko_tui.backend.commands.follow.counts import has_unmatched_packets
 from ko_tui.backend.commands.follow.ends import check_dropped_arp, check_unsent
-from ko_tui.backend.commands.follow.health import cause_from_status, northd_notes, read_health
+from ko_tui.backend.commands.follow.evidence import known_cause
 from ko_tui.backend.commands.follow.model import ENOUGH, PLACEHOLDER_MAC, Gap, PathCapture, cause
 from ko_tui.backend.commands.follow.netns_checks import check_silent_source
 from ko_tui.backend.commands.follow.nodes import WatchedNodes, prepare_nodes
@@ -34,6 +34,7 @@ from ko_tui.backend.commands.follow.sampling import SampleRate
 from ko_tui.backend.commands.follow.switch import check_duplicate_port
 from ko_tui.backend.commands.follow.unchecked import collecting_unchecked, relevant_unread
 from ko_tui.backend.commands.operations.temporary.run import require_write_access
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Finding, OnText, quiet
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
@@ -164,9 +165,9 @@ def _has_new_endpoints(result: TraceResult, paths: Sequence[PathCapture]) -> boo
 def _conclude(paths: Sequence[PathCapture], nodes: WatchedNodes, rate: SampleRate | None) -> None:
     """Add the notes to each path, and look for problems that lose no packet between two points."""
     evidence = nodes.evidence
-    cluster_notes = northd_notes(read_health(evidence.cluster, paths[0], list(nodes.interfaces)))
+    cluster_notes = [doubt.title for doubt in doubts(evidence.cluster)]
     for path in paths:
-        path.notes = [*_trace_notes(path), *cluster_notes, *_capture_notes(path, rate)]
+        path.notes = list(dict.fromkeys([*_trace_notes(path), *cluster_notes, *_capture_notes(path, rate)]))
         with collecting_unchecked(path.unread):
             if path.loss is None and (finding := _check_source(path, nodes)):
                 path.loss = Gap().caused_by(finding)
@@ -205,7 +206,7 @@ def _root_cause_of_silence(path: PathCapture, nodes: WatchedNodes, symptom: Find
     """Return a problem outside of the source that explains the state of its kernel, such as failed ARP."""
     evidence = nodes.evidence
     plan = path.result.plan
-    finding = cause_from_status(evidence.cluster, path, plan.source.node)
+    finding = known_cause(evidence.cluster, path, plan.source.node)
     if finding is None and plan.request.dst_mac == PLACEHOLDER_MAC:
         return predict_drop(evidence.cluster, path, evidence.cancel)
     if finding is None and symptom.key == "follow.silent_hop":

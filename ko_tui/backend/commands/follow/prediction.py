@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.follow.health import nodes_with
+from ko_tui.backend.commands.follow.evidence import nodes_with
 from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture, cause
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem

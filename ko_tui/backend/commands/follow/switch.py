@@ -10,8 +10,7 @@ from ko_tui.backend.commands.drops.counters import RuleDrops, read_drop_counters
 from ko_tui.backend.commands.drops.node_counters import NO_COOKIE
 from ko_tui.backend.commands.drops.rules import OVS_COUNTERS
 from ko_tui.backend.commands.follow.conntrack import check_conntrack_zones
-from ko_tui.backend.commands.follow.evidence import LossEvidence
-from ko_tui.backend.commands.follow.health import cause_from_status, nodes_with
+from ko_tui.backend.commands.follow.evidence import LossEvidence, known_cause, nodes_with
 from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
 from ko_tui.backend.commands.follow.model import MIN_MTU, CapturePoint, Leg, PathCapture, cause
 from ko_tui.backend.commands.follow.ports import check_diverting_filters
@@ -39,7 +38,7 @@ def explain_switch_loss(leg: Leg, evidence: LossEvidence) -> Finding:
         _check_node_kernel,
         _check_reassembly,
         _check_qos,
-        _check_status,
+        _check_subjects,
         _check_openflow,
         check_diverting_filters,
     ):
@@ -196,8 +195,8 @@ def _check_qos(leg: Leg, _evidence: LossEvidence) -> Finding | None:
     return None
 
 
-def _check_status(leg: Leg, evidence: LossEvidence) -> Finding | None:
-    return cause_from_status(evidence.cluster, leg.path, leg.start.node, leg.end.node)
+def _check_subjects(leg: Leg, evidence: LossEvidence) -> Finding | None:
+    return known_cause(evidence.cluster, leg.path, leg.start.node, leg.end.node)
 
 
 def _check_openflow(leg: Leg, evidence: LossEvidence) -> Finding | None:

@@ -31,7 +31,7 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, Report, Severity, make_finding
-from ko_tui.backend.model.findings import finding_of, pod_finding
+from ko_tui.backend.model.findings import in_brief, is_of_problem, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import bridge
 from ko_tui.backend.model.pods import INSIDE_PODS
@@ -41,17 +41,18 @@ from ko_tui.backend.model.state.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.binding import Misplaced, Unbound, Unplugged
-from ko_tui.backend.network.ports.interface import InterfaceDown, InterfaceLost
+from ko_tui.backend.network.ports.interface import InterfaceDown, InterfaceLost, NotUp
 from ko_tui.backend.network.ports.rows import Disabled, Missing
 from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.catalog import has_text
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import english, tr
 from ko_tui.ovn.explain.logs import kube_ovn_message, parse_line
 
 IPS = IP.resource
 _REFUSABLE_STEPS = ("port.missing", "pod.written")
 _BLAMED_SUBNET_FACTS = {"pod.parent": "subnet", "subnet.full": "name"}  # by the key of a cause
-_CUT_OFF = (Missing, Disabled, Unbound, Misplaced, InterfaceDown, InterfaceLost)
+_CUT_OFF = (Missing, Disabled, Unbound, Misplaced, InterfaceDown, InterfaceLost, NotUp)
 _StepReader = Callable[[], list[Finding]]
 
 
@@ -76,12 +77,13 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
                     failed = [step, explained] if isinstance(explained, Crash) else explained
                 cause = _rated_for_pod(failed[0])
                 return Report(
-                    _title(nic, cause), [*_without_blamed_subnet(done.values(), cause), cause, *failed[1:]]
+                    failure_headline(nic, cause),
+                    [*_without_blamed_subnet(done.values(), cause), cause, *failed[1:]],
                 )
             done.setdefault(replace(step, facts={}), step)
     except KoError as error:
         step = _unreadable_step(pod, error)
-        return Report(_title(nic, step), [*done.values(), step])
+        return Report(failure_headline(nic, step), [*done.values(), step])
     return Report(tr("{pod} has a network. All steps are done:", pod=nic.key), list(done.values()))
 
 
@@ -122,10 +124,26 @@ def _with_port(pod: Pod, nic: Endpoint) -> Endpoint:
     return replace(nic, lsp=logical_port(next(vms, nic.name), nic.namespace, nic.provider))
 
 
-def _title(nic: Endpoint, failed: Finding) -> str:
-    if failed.severity is Severity.UNKNOWN:
-        return tr("The network of {pod} could not be checked: {cause}", pod=nic.key, cause=failed.title)
-    return tr("{pod} has no network: {cause}", pod=nic.key, cause=failed.title)
+def brief_step(step: Finding) -> Finding:
+    """Return a missing step in the few words of a row, if it has such a form."""
+    if not is_of_problem(step) and has_text(f"checks.{step.key}.brief.title"):
+        return make_finding(step.key, "brief", **step.facts)
+    return in_brief(step)
+
+
+def headline(nic: Endpoint, verdict: str, cause: Finding) -> str:
+    """Return a verdict on a pod, with its cause if that is one clause and does not name the pod again."""
+    reason = brief_step(cause).title
+    if ": " in english(reason) or nic.key in reason:
+        return tr("{text}.", text=verdict)
+    return tr("{name}: {text}", name=verdict, text=reason)
+
+
+def failure_headline(nic: Endpoint, cause: Finding) -> str:
+    """Return that a pod has no network, or that this is unknown."""
+    if cause.severity is Severity.UNKNOWN:
+        return headline(nic, tr("The network of {pod} could not be checked", pod=nic.key), cause)
+    return headline(nic, tr("{pod} has no network", pod=nic.key), cause)
 
 
 def _unreadable_step(pod: Pod, error: KoError) -> Finding:
@@ -188,7 +206,7 @@ def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
     if node.is_ready or pod.ip:  # a pod that runs keeps its network without the kubelet
         return make_finding("pod.node", "ok", node=nic.node)
     ready = node.condition("Ready")
-    return finding_of(
+    return pod_finding(
         NotReady(NodeSubject.named(nic.node), ready.message if ready else ""), cluster.namespace
     )
 
@@ -248,9 +266,7 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
             raise error.cause
     interface = bridge(model, nic.node).by_port.get(nic.lsp) if model.may_query(nic.node) else None
     steps = [make_finding("pod.interface", name=interface.name)] if interface else []
-    rows = cluster.rows("sb", "Port_Binding", where=(f'logical_port="{nic.lsp}"',)).value
-    is_late = any(row.get("up") is False for row in rows)
-    return [*steps, make_finding("pod.binding", "late" if is_late else "", port=nic.lsp, node=nic.node)]
+    return [*steps, make_finding("pod.binding", port=nic.lsp, node=nic.node)]
 
 
 def _failed_step(model: Model, nic: Endpoint, problem: Problem) -> Finding:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.cluster.pods import CNI
-from ko_tui.backend.access.replicas.database_size import is_large
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.inventory.pod_peers import with_target_backends
 from ko_tui.backend.model.listing import list_in_parallel
@@ -19,8 +17,6 @@ def prefetch_for_pod(cluster: Cluster, nic: Endpoint, cancel: Cancel | None) -> 
     """Start the reads and return. The question keeps their results; errors are left to the code that needs them."""
     cluster.prefetch_database("nb", cancel=cancel)
     cluster.prefetch_database("sb", cancel=cancel)
-    cluster.pool.submit(is_large, cluster)
     cluster.pool.submit(controller_flags, cluster)
-    cluster.pool.submit(cluster.app_pods, CNI)
     cluster.pool.submit(list_in_parallel, cluster, ("Namespace", *CHECKED_KINDS, *POLICY_ID_KEYS))
     cluster.pool.submit(lambda: with_target_backends(cluster, endpoints_on(cluster, nic.node, cancel)))

@@ -14,7 +14,7 @@ from ko_tui.backend.access.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.inventory.pod_groups import PodGroup, group_pods
-from ko_tui.backend.commands.inventory.port_states import port_states, read_facts
+from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.commands.status.connections import describe_unread_pods
 from ko_tui.backend.model.crashes import (
@@ -152,12 +152,12 @@ class Pods(Query[PodsResult], frozen=True):
             raise UsageError(
                 tr("No pods match {name!r}.", name=self.pods), tr("To list all pods: ko-tui pods")
             )
-        facts = read_facts(cluster, cancel, only={endpoint.key for endpoint in selected})
-        states = port_states(facts.endpoints, facts)
+        survey = PodSurvey({endpoint.key for endpoint in selected})
+        states = survey.read_all(cluster, cancel)
         if cancel.cancelled:
             unread = [key for key, state in states.items() if state.key in _UNREAD]
             states |= dict.fromkeys(unread, make_finding("network.cancelled"))
-        if facts.health and (skipped := facts.health.pods_not_read):
+        if survey.health and (skipped := survey.health.pods_not_read):
             frontend.note(describe_unread_pods(skipped))
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:

@@ -14,24 +14,26 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.diagnose.checks import DiagnoseScope, diagnose
 from ko_tui.backend.commands.inventory.empty_service import explain_empty_service
-from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
-from ko_tui.backend.commands.inventory.pod_network import pod_network
+from ko_tui.backend.commands.inventory.pod_checks import trace_nics
+from ko_tui.backend.commands.inventory.pod_network import failure_headline, headline, pod_network
 from ko_tui.backend.commands.inventory.pod_prefetch import prefetch_for_pod
+from ko_tui.backend.commands.inventory.pod_survey import read_states
 from ko_tui.backend.commands.inventory.port_states import (
-    endpoint_problems,
+    EndpointChecks,
+    EndpointTraces,
+    endpoint_findings,
     is_policy_note,
-    read_facts,
-    read_states,
 )
 from ko_tui.backend.commands.inventory.whois import Whois, WhoisResult, whois
 from ko_tui.backend.commands.query import Frontend, Query, argument, connection_argument, option
 from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult, report_result
-from ko_tui.backend.commands.status.connections import TARGET_NAMES, TARGET_PHRASES
+from ko_tui.backend.commands.status.connections import TARGET_NAMES, TARGET_PHRASES, PodConnections
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.model.crashes import (
     CRASHED,
+    Crash,
     findings_of,
     run_check,
     without_repeated_crashes,
@@ -49,6 +51,7 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
+from ko_tui.backend.network.nodes.devices import check_nics
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.services.endpoints import NoEndpoints
@@ -58,9 +61,6 @@ from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.suggestions import did_you_mean
 
-_WITH_NETWORK = ("connection.dns", "connection.api", "connection.unchecked")
-"""The problems of a pod whose port works."""
-_WITHOUT_NETWORK = ("connection.gateway",)
 _SHOWN_AS_STEPS = ("network.other_cni", "paths.unverified")
 
 
@@ -204,32 +204,35 @@ def _manifest_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
 
 def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
     """Return what works for a pod that has been set up, and then its problems, causes first."""
-    facts = read_facts(cluster, cancel, only={nic.key for nic in nics}, nics=nics)
-    problems = (problem for nic in nics for problem in endpoint_problems(nic, facts))
-    checks = [
-        *_inside_steps(nics, facts),
+    checks = check_nics(cluster, nics)
+    traces = run_check(trace_nics, cluster, nics, checks.result, cancel)
+    if isinstance(traces, Crash):
+        traces = EndpointTraces(PodConnections(crashes=[traces]))
+    connections = traces.connections or PodConnections()
+    states = dict.fromkeys(state for nic in nics for state in endpoint_findings(nic, checks, traces))
+    steps = [
+        *_inside_steps(nics, checks),
         *findings_of(_manifest_findings, current_model(cluster), nics[0]),
-        *dict.fromkeys(problem for problem in problems if problem.key not in _SHOWN_AS_STEPS),
+        *(state for state in states if state.severity not in PASSED and state.key not in _SHOWN_AS_STEPS),
     ]
-    checks = without_repeated_crashes([*checks, *facts.crashes])
-    if not any(check.key == CRASHED for check in checks):
-        checks += _path_steps(nics[0], facts)
-    return sorted(checks, key=lambda check: check.severity not in PASSED)
+    steps = without_repeated_crashes([*steps, *checks.result.crashes, *connections.crashes])
+    if not any(step.key == CRASHED for step in steps):
+        steps += _path_steps(nics[0], connections)
+    return sorted(steps, key=lambda step: step.severity not in PASSED)
 
 
-def _inside_steps(nics: Sequence[Endpoint], facts: NetworkFacts) -> Iterator[Finding]:
+def _inside_steps(nics: Sequence[Endpoint], checks: EndpointChecks) -> Iterator[Finding]:
     """Yield the step that the pod has its addresses, if that was read."""
-    problems = (problem for nic in nics for problem in facts.problems.get(nic.key, ()))
-    is_read = facts.health is not None and nics[0].pod_key in facts.health.entered_pods
-    if is_read and not any(isinstance(problem, (AddressRemoved, MacChanged)) for problem in problems):
+    is_changed = any(isinstance(problem, (AddressRemoved, MacChanged)) for problem in checks.result.problems)
+    if checks.entered_pods and not is_changed:
         yield make_finding("pod.inside", address=", ".join(ip for nic in nics if nic.lsp for ip in nic.ips))
 
 
-def _path_steps(nic: Endpoint, facts: NetworkFacts) -> Iterator[Finding]:
+def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]:
     """Yield a step for each target to which no NIC fails to connect: it is reached, or not verified."""
-    if nic.vlan and facts.traced_on and not facts.connections.check("gateway").traced:
+    if nic.vlan and not connections.not_checked and not connections.check("gateway").traced:
         yield make_finding("pod.unverified", "gateway", name=tr(TARGET_PHRASES["gateway"]), target="gateway")
-    for check in facts.connections.checks:
+    for check in connections.checks:
         name = tr(TARGET_PHRASES[check.target])
         if check.failures:
             continue
@@ -251,19 +254,21 @@ def _unverified_title(nic: Endpoint, checks: Sequence[Finding]) -> str:
 def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     """Return the verdict on a pod that has been set up; "" if it has no problem."""
     problems = [check for check in checks if check.severity in (Severity.CRITICAL, Severity.WARNING)]
-    if not problems:
-        unknown = next((check for check in checks if check.severity is Severity.UNKNOWN), None)
-        if unknown is None:
-            policy = next(filter(is_policy_note, checks), None)
-            return (
-                tr("{pod}: {cause}", pod=nic.key, cause=policy.title)
-                if policy
-                else _unverified_title(nic, checks)
-            )
-        return tr("The network of {pod} could not be checked: {cause}", pod=nic.key, cause=unknown.title)
+    if problems:
+        return _problem_title(nic, problems)
+    if unknown := next((check for check in checks if check.severity is Severity.UNKNOWN), None):
+        return failure_headline(nic, unknown)
+    policy = next(filter(is_policy_note, checks), None)
+    return tr("{pod}: {cause}", pod=nic.key, cause=policy.title) if policy else _unverified_title(nic, checks)
+
+
+def _problem_title(nic: Endpoint, problems: Sequence[Finding]) -> str:
     cause = problems[0]
-    if not nic.attached and any(problem.key in _WITHOUT_NETWORK for problem in problems):
-        return tr("{pod} has no network: {cause}", pod=nic.key, cause=cause.title)
-    if all(problem.key in _WITH_NETWORK for problem in problems):
-        return tr("{pod}: {cause}", pod=nic.key, cause=cause.title)
-    return tr("{pod} has a network problem: {cause}", pod=nic.key, cause=cause.title)
+    if not nic.attached and any(problem.key == "connection.gateway" for problem in problems):
+        return failure_headline(nic, cause)
+    for target, phrase in TARGET_PHRASES.items():
+        if cause.key == f"connection.{target}":
+            return headline(
+                nic, tr("{pod} has a problem reaching {name}", pod=nic.key, name=tr(phrase)), cause
+            )
+    return headline(nic, tr("{pod} has a network problem", pod=nic.key), cause)

@@ -33,7 +33,6 @@ from ko_tui.backend.commands.status.subjects import (
     StatusScope,
     chassis_rows,
     check_scope,
-    entered_pods,
     unread_parts,
 )
 from ko_tui.backend.commands.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
@@ -48,9 +47,10 @@ from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Severity, causes_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import all_node_names
+from ko_tui.backend.model.pods import entered_pods
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import RaftProblem
-from ko_tui.backend.network.control_plane.summary import ControlPlane, summarize_plane
+from ko_tui.backend.network.control_plane.summary import summarize_plane
 from ko_tui.errors import ClusterError, KoError
 
 
@@ -65,7 +65,7 @@ def collect_health(
     health = Health(time.time(), cluster.namespace)
     if is_repeated:
         health = replace(health, doubt=update_databases(cluster))
-    elif cluster.live and not scope.packets:  # the comparison needs the copy, so rows need no queries
+    elif cluster.live:  # the comparison needs the copy, so rows need no queries
         cluster.prefetch_database("nb", cancel=cancel)
     budget = _central_budget(cluster, schedule, scope)
     try:
@@ -103,7 +103,7 @@ def _checked(
             health,
             checked=result,
             crashes=result.crashes,
-            plane=ControlPlane() if scope.packets else summarize_plane(model),
+            plane=summarize_plane(model),
             chassis=chassis,
             unread=unread_parts(result, chassis),
             not_queried=0 if scope.queried == "none" else sum(not row.was_queried for row in chassis),
@@ -130,8 +130,6 @@ def _choose_nodes(model: Model, scope: StatusScope, schedule: Schedule) -> NodeC
 def _central_budget(cluster: Cluster, schedule: Schedule, scope: StatusScope) -> Budget:
     """Return the reads in ovn-central and in gateways whose turn has come. Raises KoError."""
     pods = cluster.app_pods(CENTRAL, max_age=2.0)
-    if scope.packets:
-        return Budget(daemons=("northd",))
     version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
     due = schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version)
     if scope.nodes or scope.queried == "none":

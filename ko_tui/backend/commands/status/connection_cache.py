@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from operator import is_
 
 from msgspec import Struct
@@ -18,10 +18,11 @@ from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.database_size import LARGE_FLOWS
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, NotInSnapshotError, RequestCancelledError
 from ko_tui.backend.commands.status.connections import PodConnections
-from ko_tui.backend.commands.status.consequences import Roots
+from ko_tui.backend.commands.status.consequences import with_problems
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.suspects import faulty_nodes
 from ko_tui.backend.commands.status.tracing import deciding_tables, trace_connections
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
     run_check,
@@ -37,7 +38,7 @@ from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability
 from ko_tui.backend.paths.trace.simulator_cache import TRACE_AGE, load_simulator
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.database import Table
+from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.util.clock import now
 
 PAUSE_FACTOR = 9  # after tracing, wait this many times its CPU time, so that it takes a tenth of a core
@@ -46,7 +47,7 @@ STRICT_SECONDS = 60.0  # between traces in strict mode, where each change means 
 _KEY = "traced connections"
 
 
-class _Traced(Struct, frozen=True):
+class Traced(Struct, frozen=True):
     """Connections with what they were traced on. They were last known to be current at ``confirmed_at``."""
 
     connections: PodConnections
@@ -55,24 +56,29 @@ class _Traced(Struct, frozen=True):
     endpoints: Sequence[Endpoint] = ()
     problems: Sequence[Problem] = ()
     pause_until: float = 0.0
+    tracer: Reachability | None = None  # for further traces, if these are new; too large to be kept
+
+    def has_tables_of(self, southbound: Database) -> bool:
+        """Return whether a database has the tables that were traced."""
+        return bool(self.tables) and all(map(is_, deciding_tables(southbound), self.tables))
 
 
 def last_connections(cluster: Cluster) -> Cached[PodConnections] | None:
-    """Return the last result of :func:`check_connections` with the time at which it was current, or None."""
+    """Return the last result of :func:`current_traces` with the time at which it was current, or None."""
     cached = cluster.cache.peek(_KEY)
     return Cached(cached.value.connections, cached.value.confirmed_at) if cached else None
 
 
 @background_work()
 @question()
-def check_connections(
+def current_traces(
     cluster: Cluster,
     health: Health | None,
     *,
     any_size: bool = False,
     is_source: EndpointFilter = any_endpoint,
     cancel: Cancel | None = None,
-) -> PodConnections:
+) -> Traced:
     """Return the connections of the selected pods, or why they were not checked. Raises only when cancelled.
 
     They are traced again only after a change and a pause. A large cluster is traced only with ``any_size``. Commands
@@ -80,13 +86,13 @@ def check_connections(
     """
     is_whole = is_source is any_endpoint
     cached = cluster.cache.peek(_KEY) if is_whole else None
-    last: _Traced = cached.value if cached else _Traced(PodConnections(), 0.0)
+    last: Traced = cached.value if cached else Traced(PodConnections(), 0.0)
     if now() < last.pause_until:
-        return last.connections
+        return last
     try:
         why = _why_not_traced(health, any_size=any_size) if health else ""
         traced = (
-            _Traced(PodConnections(not_checked=why), now())
+            Traced(PodConnections(not_checked=why), now())
             if why
             else run_check(_settled, cluster, health, last, is_source, cancel)
         )
@@ -94,12 +100,12 @@ def check_connections(
         raise
     except KoError as error:
         is_error = cluster.live and not isinstance(error, NotInSnapshotError)
-        traced = _Traced(PodConnections(not_checked=error.what, is_error=is_error), now())
+        traced = Traced(PodConnections(not_checked=error.what, is_error=is_error), now())
     if isinstance(traced, Crash):
-        traced = _Traced(PodConnections(not_checked=traced.title, is_error=True, crashes=[traced]), now())
+        traced = Traced(PodConnections(not_checked=traced.title, is_error=True, crashes=[traced]), now())
     if is_whole:
-        cluster.cache.put(_KEY, traced)
-    return traced.connections
+        cluster.cache.put(_KEY, replace(traced, tracer=None))
+    return traced
 
 
 def _why_not_traced(health: Health, *, any_size: bool) -> str:
@@ -111,16 +117,15 @@ def _why_not_traced(health: Health, *, any_size: bool) -> str:
 
 
 def _settled(
-    cluster: Cluster, health: Health | None, last: _Traced, is_source: EndpointFilter, cancel: Cancel | None
-) -> _Traced:
+    cluster: Cluster, health: Health | None, last: Traced, is_source: EndpointFilter, cancel: Cancel | None
+) -> Traced:
     """Trace if anything has changed. A new failure without a known cause must outlast the controller's delay."""
     traced = _current(cluster, health, last, is_source, cancel)
     if not cluster.live or traced.connections is last.connections:
         return traced
-    roots = Roots(health.findings if health else ())
     known = {(failure.pod, failure.target) for failure in last.connections.failures()}
     is_settled = all(
-        failure.cause or (failure.pod, failure.target) in known or roots.of(failure)
+        failure.cause or (failure.pod, failure.target) in known or failure.problem
         for failure in traced.connections.failures()
     )
     if is_settled or (cancel or Cancel()).wait(cluster.options.timing.settle):
@@ -131,7 +136,7 @@ def _settled(
     return _without_new_failures(again, traced.connections)
 
 
-def _without_new_failures(traced: _Traced, before: PodConnections) -> _Traced:
+def _without_new_failures(traced: Traced, before: PodConnections) -> Traced:
     """Return traces in which a failure that is not in ``before`` is unknown. The next check then traces again."""
     known = {(failure.pod, failure.target) for failure in before.failures()}
     checks = []
@@ -139,8 +144,10 @@ def _without_new_failures(traced: _Traced, before: PodConnections) -> _Traced:
         lasting = [
             failure for failure in check.failures if failure.cause or (failure.pod, failure.target) in known
         ]
+        new = sorted({failure.pod for failure in check.failures} - {failure.pod for failure in lasting})
+        unknown = [*check.unknown_pods, *new]
         checks.append(
-            replace(check, failures=lasting, unknown=check.unknown + len(check.failures) - len(lasting))
+            replace(check, failures=lasting, unknown=len(unknown), unknown_pods=unknown) if new else check
         )
     if checks == traced.connections.checks:
         return traced
@@ -148,12 +155,12 @@ def _without_new_failures(traced: _Traced, before: PodConnections) -> _Traced:
 
 
 def _current(
-    cluster: Cluster, health: Health | None, last: _Traced, is_source: EndpointFilter, cancel: Cancel | None
-) -> _Traced:
+    cluster: Cluster, health: Health | None, last: Traced, is_source: EndpointFilter, cancel: Cancel | None
+) -> Traced:
     """Return the last traces if nothing that they depend on has changed, and otherwise new ones."""
     replica = cluster.replica("sb", cancel=cancel)
     tables = deciding_tables(replica.value.database)
-    is_unchanged = bool(last.tables) and all(map(is_, tables, last.tables))
+    is_unchanged = last.has_tables_of(replica.value.database)
     if last.tables and not is_unchanged:
         cluster.cache.forget("inventory")  # a port with new addresses must not be traced with the old ones
     endpoints = cluster.inventory(cancel=cancel).endpoints
@@ -168,25 +175,30 @@ def _current(
         return replace(last, confirmed_at=confirmed_at, endpoints=endpoints, pause_until=now() + pause)
     cpu_before = time.thread_time()
     load_simulator(cluster, cancel=cancel, max_age=TRACE_AGE)
-    limit = limit_to_faulty_nodes(cluster, health)
-    connections = trace_connections(
-        cluster, Reachability(cluster, cancel=cancel, reasons=False, nodes=limit), is_source
-    )
+    tracer = new_tracer(cluster, health, cancel)
+    connections = with_problems(trace_connections(cluster, tracer, is_source), CheckResult(problems))
     seconds = time.thread_time() - cpu_before
     pause = max(pause, PAUSE_FACTOR * seconds if seconds > FREE_SECONDS else 0.0)
     if doubts(cluster):  # they can end without a change of the tables
         tables = ()
-    return _Traced(connections, confirmed_at, tables, endpoints, problems, now() + pause)
+    return Traced(connections, confirmed_at, tables, endpoints, problems, now() + pause, tracer)
 
 
-def limit_to_faulty_nodes(cluster: Cluster, health: Health | None) -> NodeLimit:
-    """Return the limit with which traces query only the nodes on which a status has found a fault."""
+def new_tracer(cluster: Cluster, health: Health | None, cancel: Cancel | None) -> Reachability:
+    """Return a tracer for all endpoints that queries the nodes on which a status has found a fault."""
+    limit = (
+        limit_to_faults(cluster, _troubled_nodes(health), health.checked.problems)
+        if health
+        else NodeLimit(cluster, 0)
+    )
+    return Reachability(cluster, cancel=cancel, reasons=False, nodes=limit)
+
+
+def limit_to_faults(cluster: Cluster, nodes: Iterable[str], problems: Iterable[Problem]) -> NodeLimit:
+    """Return the limit with which traces query only some nodes, and those of their pods that have a problem inside."""
     limit = NodeLimit(cluster, 0)
-    if health is not None:
-        limit.require(_troubled_nodes(health))
-        limit.enter(
-            problem.subject.endpoint for problem in health.checked.problems if isinstance(problem, InsidePod)
-        )
+    limit.require(nodes)
+    limit.enter(problem.subject.endpoint for problem in problems if isinstance(problem, InsidePod))
     return limit
 
 

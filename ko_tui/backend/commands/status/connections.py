@@ -7,9 +7,11 @@ from typing import Any, ClassVar, Literal
 
 from msgspec import Struct
 
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.crashes import (
     Crash,
 )
+from ko_tui.backend.model.problem import Problem
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import one_line
@@ -27,8 +29,8 @@ class FailedPodConnection(Struct, frozen=True):
     """A connection from ``pod`` that fails. ``reason`` is the key of its trace, and ``why`` the sentence.
 
     ``destination``, ``protocol`` and ``port`` are those of the trace. It ``is_intended`` if an object is meant to
-    block it, and ``is_partial`` if some endpoints of the Service respond. ``involved`` names the pods, ports, nodes,
-    subnets and Services whose faults could explain it, the most likely first.
+    block it, and ``is_partial`` if some endpoints of the Service respond. ``ends`` are the pods and the Service
+    that may be at fault, the most likely first. ``problem`` is what the checks have found as its cause.
     """
 
     pod: str
@@ -41,7 +43,8 @@ class FailedPodConnection(Struct, frozen=True):
     port: int = 0
     is_intended: bool = False
     is_partial: bool = False
-    involved: Sequence[str] = ()
+    ends: Sequence[Endpoint] = ()
+    problem: Problem | None = None
 
     @property
     def packet(self) -> dict[str, Any]:
@@ -57,7 +60,7 @@ class FailedPodConnection(Struct, frozen=True):
 class TargetCheck(Struct, frozen=True):
     """The traces from ``traced`` pods to one target. For ``unknown`` of them, the flows do not decide.
 
-    ``unknown_pods`` has the keys of those, except for pods whose failure is too new to be reported.
+    ``unknown_pods`` has the keys of those. A failure that is too new to be reported counts as unknown.
     """
 
     target: Target

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -16,12 +16,16 @@ from ko_tui.backend.commands.status.connections import (
 )
 from ko_tui.backend.commands.status.model import CONNECTIONS, Health
 from ko_tui.backend.commands.status.tracing import NO_VPC_DNS
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
     findings_of,
     without_repeated_crashes,
 )
-from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first, make_finding
+from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, causes_first, make_finding
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.difference import Difference, differences_in
+from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -29,65 +33,60 @@ UNREACHABLE = "unreachable"
 """The family of these findings. The key ends in the first target that the pods do not reach."""
 MAX_NAMED = 3  # pods in the evidence
 MAX_CAUSES = 5  # findings without a root; the pods with further causes share the last one
-_FAULT_FAMILIES = ("port.", "chassis.", "node.not_ready", "node.interface", "subnet.", "service.", "route.")
 _PARTIAL_PHRASES = {**TARGET_PHRASES, "dns": N_("the DNS servers"), "api": N_("the API servers")}
 
 
-class Roots:
-    """Finds the problem that explains a failed connection."""
+def with_problems(connections: PodConnections, result: CheckResult) -> PodConnections:
+    """Return the connections with the problem behind each failure. What a faulty policy blocks is not intended."""
+    problems = EndpointProblems(result)
+    by_key = {problem.key: problem for problem in reversed(result.problems)}
 
-    def __init__(self, findings: Iterable[Finding]) -> None:
-        self._by_name: dict[str, Finding] = {}
-        self._by_cause: dict[Hashable, list[tuple[Finding, set[str]]]] = {}
-        for finding in findings:
-            if finding.cause is None and not finding.key.startswith(_FAULT_FAMILIES):
-                continue
-            names = _names_in(finding)
-            is_acl = finding.cause is not None and finding.cause.kind == "ACL"  # explains only what it drops
-            if finding.severity in (Severity.CRITICAL, Severity.WARNING) and not is_acl:
-                self._by_name = dict.fromkeys(names, finding) | self._by_name
-            if finding.cause is not None:
-                paths = {
-                    finding.cause.path,
-                    finding.cause.uuid,
-                    *finding.facts.get("objects", ()),
-                    *finding.facts.get("rows", ()),
-                } - {""}
-                for path in paths:
-                    self._by_cause.setdefault((finding.cause.kind, path), []).append((finding, names))
+    def explained(failure: FailedPodConnection) -> FailedPodConnection:
+        if failure.cause is not None:
+            problem = _problem_of_rule(failure, problems.of_object(failure.cause))
+        else:
+            problem = _problem_on_path(failure, problems, by_key.get(failure.reason))
+        return replace(failure, problem=problem, is_intended=False) if problem else failure
 
-    def of(self, failure: FailedPodConnection) -> Finding | None:
-        """Return the finding about the rule that drops the packets; without such a rule, one about an end."""
-        if failure.cause is None:
-            return next(filter(None, map(self._by_name.get, failure.involved)), None)
-        candidates = self._about(failure.cause)
-        if not failure.is_intended:
-            return next((finding for finding, _ in candidates), None)
-        # A policy also drops what it allows, if some of its rows are missing.
-        faulty = (finding for finding, names in candidates if not names.isdisjoint(failure.involved))
-        return next((finding for finding in faulty if finding.severity is not Severity.INFO), None)
-
-    def _about(self, cause: ObjectRef) -> Sequence[tuple[Finding, set[str]]]:
-        return self._by_cause.get((cause.kind, cause.uuid), []) or self._by_cause.get(
-            (cause.kind, cause.path), []
-        )
+    checks = [replace(check, failures=list(map(explained, check.failures))) for check in connections.checks]
+    return replace(connections, checks=checks)
 
 
-def _names_in(finding: Finding) -> set[str]:
-    """Return the names of the objects that a finding is about, and of the pods whose traffic it changes."""
-    lists = (finding.facts.get(fact, ()) for fact in ("objects", "affected"))
-    return {finding.object, *(name for names in lists for name in names)} - {""}
+def _problem_of_rule(failure: FailedPodConnection, problems: Sequence[Problem]) -> Problem | None:
+    """Return a problem of the object that drops the packets. That of a policy must affect one of the ends."""
+    if not failure.is_intended:
+        return min(problems, key=lambda problem: RANK[problem.severity], default=None)
+    names = {name for end in failure.ends for name in (end.key, end.short_key, end.lsp)}
+    faults = (item for item in differences_in(problems) if item.is_fault)
+    return next((item for item in faults if not names.isdisjoint(item.affected)), None)
+
+
+def _problem_on_path(
+    failure: FailedPodConnection, problems: EndpointProblems, traced: Problem | None
+) -> Problem | None:
+    """Return the problem that decided the trace, or else one of an end. ``traced`` is any with the trace's key."""
+    of_ends = (
+        item for find in (problems.own, problems.inherited) for end in failure.ends for item in find(end)
+    )
+    faults = list(filter(_can_lose_packets, of_ends))
+    if traced is not None and traced.severity is not Severity.INFO:
+        return next((problem for problem in faults if problem.key == traced.key), traced)
+    return next(iter(faults), None)
+
+
+def _can_lose_packets(problem: Problem) -> bool:
+    if isinstance(problem, Difference):
+        return problem.is_fault and problem.owner.kind != "ACL"  # an ACL explains only what it drops
+    return problem.severity is not Severity.INFO and bool(problem.verdict or problem.brief)
 
 
 def with_connections(cluster: Cluster, health: Health, connections: PodConnections) -> Health:
     """Return a state with its traced connections, and with their findings below the causes."""
-    roots = Roots(health.findings)
-    connections = without_false_intent(connections, roots)
     unread = health.unread | ({CONNECTIONS: connections.not_checked} if connections.is_error else {})
     add_flags = cluster.options.add_cluster_flags_to_advice
     added = [
         replace(finding, next_step=add_flags(finding.next_step))
-        for finding in findings_of(connection_findings, connections, roots)
+        for finding in findings_of(connection_findings, connections, health.findings)
     ]
     findings = causes_first(without_repeated_crashes([*health.findings, *added, *connections.crashes]))
     crashes = [finding for finding in findings if isinstance(finding, Crash)]
@@ -95,30 +94,24 @@ def with_connections(cluster: Cluster, health: Health, connections: PodConnectio
     return replace(health, connections=connections, findings=findings, unread=unread, crashes=crashes)
 
 
-def without_false_intent(connections: PodConnections, roots: Roots) -> PodConnections:
-    """Return the connections, of which those that a policy with a fault blocks do not count as intended."""
-
-    def judged(failure: FailedPodConnection) -> FailedPodConnection:
-        return replace(failure, is_intended=False) if failure.is_intended and roots.of(failure) else failure
-
-    checks = [replace(check, failures=list(map(judged, check.failures))) for check in connections.checks]
-    return replace(connections, checks=checks)
-
-
-def connection_findings(connections: PodConnections, roots: Roots) -> list[Finding]:
+def connection_findings(connections: PodConnections, causes: Sequence[Finding] = ()) -> list[Finding]:
     """Return a finding for each group of pods that lose the same connections for the same cause."""
     outages = {check.target for check in connections.checks if check.is_outage}
+    roots = {
+        (cause.key, name): cause for cause in reversed(causes) for name in cause.facts.get("objects", ())
+    }
     return [_finding(failures, root, outages) for root, failures in _groups(connections, roots)]
 
 
 def _groups(
-    connections: PodConnections, roots: Roots
+    connections: PodConnections, roots: Mapping[tuple[str, str], Finding]
 ) -> list[tuple[Finding | None, list[FailedPodConnection]]]:
     """Return the failures that nothing intends, grouped by their root or cause, and by their targets."""
     by_pod: dict[tuple[str, Hashable, bool], list[FailedPodConnection]] = {}
     for failure in connections.failures():
         if not failure.is_intended:
-            cause = roots.of(failure) or _cause_key(failure)
+            root = roots.get((failure.problem.key, failure.problem.about)) if failure.problem else None
+            cause = root or _cause_key(failure)
             by_pod.setdefault((failure.pod, cause, failure.is_partial), []).append(failure)
     without_gateway = {key[:2] for key, failures in by_pod.items() if failures[0].target == "gateway"}
     own_causes = list(dict.fromkeys(cause for _, cause, _ in by_pod if not isinstance(cause, Finding)))

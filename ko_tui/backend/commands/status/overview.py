@@ -14,7 +14,7 @@ from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.status.collect import collect_health
-from ko_tui.backend.commands.status.connection_cache import check_connections, last_connections
+from ko_tui.backend.commands.status.connection_cache import current_traces, last_connections
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import Health
@@ -25,6 +25,9 @@ from ko_tui.backend.model.state.members import member_commands
 from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.ovn.explain.changes import ObjectChange
 
+HEALTH_AGE = 9.0  # seconds
+STRICT_HEALTH_AGE = 60.0  # in strict mode, where the databases are not followed
+_HEALTH_KEY = "health"
 _CHANGES_KEY = "recent changes"
 
 Period = tuple[float, float]
@@ -53,12 +56,20 @@ class RecentChanges(Struct, frozen=True):
 def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
     """Return the state of a cluster with its last traced connections. Raises KoError if it is unreachable."""
     health = None if cluster.is_past else collect_health(cluster, cancel=cancel)
+    if health is not None:
+        cluster.cache.put(_HEALTH_KEY, health)
     return with_last_connections(cluster, Overview(cluster_time(cluster), health, collected=health))
+
+
+def recent_health(cluster: Cluster, cancel: Cancel | None) -> Cached[Health]:
+    """Return the state that a screen has just read, or else a new one. Raises KoError."""
+    max_age = STRICT_HEALTH_AGE if cluster.options.mode == STRICT else HEALTH_AGE
+    return cluster.cache.get(_HEALTH_KEY, lambda: collect_health(cluster, cancel=cancel), max_age=max_age)
 
 
 def trace_overview(cluster: Cluster, overview: Overview, cancel: Cancel | None = None) -> None:
     """Bring the connections up to date, for :func:`with_last_connections`. That takes seconds in a large cluster."""
-    check_connections(
+    current_traces(
         cluster,
         overview.collected,
         any_size=cluster.options.mode != STRICT or not cluster.live,

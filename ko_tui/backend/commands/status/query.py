@@ -14,7 +14,7 @@ from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.backend.commands.query import Frontend, Query, Result, option, to_json
 from ko_tui.backend.commands.status.collect import collect_health
-from ko_tui.backend.commands.status.connection_cache import check_connections
+from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import ChassisHealth, Health, Timeline
@@ -143,7 +143,9 @@ class Status(Query[StatusResult], frozen=True):
             scope = StatusScope(queried="none", is_watched=self.watch)
         health = collect_health(cluster, scope, cancel)
         health = with_connections(
-            cluster, health, check_connections(cluster, health, any_size=self.all_pods, cancel=cancel)
+            cluster,
+            health,
+            current_traces(cluster, health, any_size=self.all_pods, cancel=cancel).connections,
         )
         if cancel.cancelled:  # parts are missing, and the rest must not pass as healthy
             raise RequestCancelledError(tr("Stopped."))

@@ -37,7 +37,7 @@ from ko_tui.backend.model.nodes import (
     ovs_pod_name,
 )
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
+from ko_tui.backend.model.pods import INSIDE_PODS
 from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowBatch, RowSubject, uncompared
@@ -96,7 +96,6 @@ class StatusScope(Struct, frozen=True, kw_only=True):
     queried: Literal["none", "some", "all"] = "some"  # the nodes on which commands run; see ``schedule.py``
     inside_pods: Callable[[Endpoint], bool] | None = None  # the pods to look into, if they are few
     is_watched: bool = False  # it is repeated, as that of an open screen is
-    packets: bool = False  # only what packets pass through
 
     def pods_to_enter(self, cluster: Cluster) -> list[Endpoint]:
         """Return the NICs that ``inside_pods`` selects. Raises KoError."""
@@ -114,7 +113,7 @@ WHOLE_CLUSTER = StatusScope()
 
 def check_scope(model: Model, scope: StatusScope) -> CheckResult:
     """Check the subjects of a scope."""
-    nodes, subnet, packets = scope.nodes, scope.subnet, scope.packets
+    nodes, subnet = scope.nodes, scope.subnet
     if not nodes:
         return check_all(model, *_ALL_SUBJECTS)
     endpoints = endpoints_in_scope(model.cluster, nodes)
@@ -123,11 +122,8 @@ def check_scope(model: Model, scope: StatusScope) -> CheckResult:
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    subjects += (NodeLogs(node, node) for node in nodes if not packets)
-    types: Sequence[type[Subject]] = (
-        (Northd, Kubelets, *TOPOLOGY) if packets else (*_CONTROL_PLANE, *TOPOLOGY, *AUDITS)
-    )
-    result = check_subjects(model, subjects, types=types)
+    subjects += (NodeLogs(node, node) for node in nodes)
+    result = check_subjects(model, subjects, types=(*_CONTROL_PLANE, *TOPOLOGY, *AUDITS))
     return replace(
         result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]
     )
@@ -180,16 +176,6 @@ def unread_rows(result: CheckResult) -> dict[str, str]:
         for item in uncompared(result)
         if item.is_error
     }
-
-
-def entered_pods(model: Model, nics: Iterable[Endpoint]) -> set[str]:
-    """Return the keys of the pods that the checks have looked into."""
-    entered = set()
-    for nic in nics:
-        with suppress(UnreadError):
-            pod_links(model, nic)
-            entered.add(nic.pod_key)
-    return entered
 
 
 def chassis_rows(model: Model, nodes: Collection[str]) -> list[ChassisHealth]:

@@ -19,14 +19,17 @@ from ko_tui.backend.commands.status.connections import (
     Target,
     TargetCheck,
 )
+from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     collecting_crashes,
     run_check,
 )
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import service_ports
+from ko_tui.backend.model.node_limit import MAX_NODES
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.paths.reach.classes import has_own_port
 from ko_tui.backend.paths.reach.intent import SWITCH_LB_RULE, is_blocked_by_policy
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
@@ -142,6 +145,11 @@ class _Targets:
             results = self._tracer.between(request, pods, destination, on_progress=counter.update)
         if counter.done < counter.count:
             raise RequestCancelledError(tr("Stopped before the result was complete."))
+        is_degraded = any(result.partly and not is_blocked_by_policy(result) for result in results)
+        if is_degraded and self._finds_more_faults(
+            destination
+        ):  # the remaining endpoints decide about an outage
+            return self._trace(target, destination, protocol, port, pods)
         results = [result for result in results if result.key not in _NOT_MEANT_TO_ARRIVE]
         verdicts = [(result, self._verdict(target, destination, result)) for result in results]
         failures = [
@@ -184,20 +192,25 @@ class _Targets:
             request.dst_port,
             is_intended=is_blocked_by_policy(result),
             is_partial=result.partly,
-            involved=self._involved(result, destination),
+            ends=self._ends(result, destination),
         )
 
-    def _involved(self, result: Reach, destination: Endpoint) -> tuple[str, ...]:
-        """Return the names of both ends, their ports, nodes and subnets. A sender that reaches some endpoint works."""
+    def _ends(self, result: Reach, destination: Endpoint) -> tuple[Endpoint, ...]:
+        """Return the ends of a failed connection. A sender that reaches some endpoint is not suspected."""
         receivers = [pod for backend in result.missed for pod in self._owners.get(host_of(backend), ())]
-        ends = receivers if result.partly else [result.source, *receivers]
-        return (
-            *(name for end in ends for name in (end.key, end.short_key, end.lsp)),
-            destination.title,
-            *(name for end in ends for name in (f"{end.vpc}-{end.switch}", end.switch, end.node)),
-            *(
-                [result.source.node] if result.key.startswith("chassis.") else ()
-            ),  # it reaches only local endpoints
+        return (*receivers, destination) if result.partly else (result.source, *receivers, destination)
+
+    def _finds_more_faults(self, service: Endpoint) -> bool:
+        """Query the pods of a Service and their nodes, and return whether they have a fault that no flow shows."""
+        nodes = self._tracer.nodes
+        before = nodes.model.budget
+        pods = list(filter(needs_port, self._tracer.backends(service)))[:MAX_NODES]
+        nodes.require(pod.node for pod in pods)
+        nodes.enter(pods)
+        with nodes.applied():
+            problems = check_subjects(nodes.model, map(Nic.of, pods)).problems
+        return nodes.model.budget != before and any(
+            item.verdict and not item.is_in_flows for item in problems
         )
 
     @cached_property

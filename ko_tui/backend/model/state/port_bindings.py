@@ -25,7 +25,7 @@ MAX_AGE = 30.0  # seconds, for all ports
 SINGLE_PORT_AGE = 5.0  # seconds
 ON_A_NODE = frozenset({"", "l3gateway", "l2gateway", "chassisredirect", "virtual", "external"})
 """The types of port that carry packets only after a chassis has claimed them."""
-_COLUMNS = ("logical_port", "type", "datapath", "chassis", "mac", "options", "virtual_parent", "tag")
+_COLUMNS = ("logical_port", "type", "datapath", "chassis", "mac", "options", "virtual_parent", "tag", "up")
 _ALL_PORTS = RowQuery("sb", "Port_Binding", _COLUMNS)
 
 
@@ -48,6 +48,7 @@ class PortBinding(Struct, frozen=True, gc=False):
     network: str = ""  # the physical network of a localnet port
     tag: int = 0  # its VLAN
     any_address: bool = False  # it also gets packets for unknown addresses
+    is_down: bool = False  # up=false
 
     @property
     def needs_node(self) -> bool:
@@ -307,6 +308,7 @@ def _binding(row: Row, newer_addresses: Mapping[str, tuple[str, ...]]) -> PortBi
         awaits=row.get("awaits", ""),
         tag=row["tag"] or 0,
         any_address="unknown" in entries,
+        is_down=row.get("up") is False,
     )
     return _with_options(binding, row["options"]) if row["options"] else binding
 

@@ -13,6 +13,7 @@ from ko_tui.backend.network.ports.binding import is_bound_to
 from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_
+from ko_tui.ovn.verdict import Verdict
 
 
 class InterfaceDown(PortProblem, frozen=True):
@@ -40,6 +41,28 @@ class InterfaceLost(PortProblem, frozen=True):
     evidence = "{error}"
     advice = N_("Check ovn-controller on {node}, which has not released the port. Then recreate the pod.")
     error: str
+
+
+class NotUp(PortProblem, frozen=True):
+    """ovn-controller sets Port_Binding.up once all flows of the port are installed (ovn-sb(5))."""
+
+    key = "port.not_up"
+    verdict = Verdict.UNKNOWN
+    delay = CONTROLLER_DELAY
+    title = N_("ovn-controller on {node} has not installed the flows of port {port}")
+    many = N_("ovn-controller has not installed the flows of {count} ports")
+    brief = N_("its flows are not installed")
+    evidence = "up=false"
+    effect = N_("Packets of the port may be dropped.")
+    advice = N_("If this persists, restart ovn-controller: delete the ovs-ovn pod on {node}.")
+
+
+@Nic.check
+def check_up(model: Model, nic: Nic) -> Iterator[Problem]:
+    """Check that the node which has claimed the port has also set it up. That of a migrating VM may not have."""
+    port = binding(model, nic.port)
+    if port and port.is_down and len(port.hosts) < 2 and is_bound_to(model, port, nic.node):
+        yield NotUp(nic)
 
 
 @Nic.check

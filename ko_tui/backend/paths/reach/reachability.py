@@ -164,7 +164,7 @@ class Reachability:
         sources = [source for source in sources if source.kind != "node" or self.nodes.allows(source.node)]
         # Before the traces, which then reuse the memory of the comparison.
         drift = read_policy_differences(self._cluster) if self._names_rules else None
-        ends = [*sources, destination, *self._backends(destination)] if len(sources) <= MAX_POD_EXECS else []
+        ends = [*sources, destination, *self.backends(destination)] if len(sources) <= MAX_POD_EXECS else []
         if self._names_rules:
             self.nodes.enter([destination])
             self.nodes.enter(ends)
@@ -213,7 +213,8 @@ class Reachability:
         )
         return checked if checked.issuperset(receivers) else frozenset()
 
-    def _backends(self, destination: Endpoint) -> list[Endpoint]:
+    def backends(self, destination: Endpoint) -> list[Endpoint]:
+        """Return the pods of a Service in which commands can run: none in a saved cluster."""
         keys = backend_pods(self._cluster, destination).values() if self._cluster.live else ()
         return [self.endpoints[key] for key in keys if key in self.endpoints]
 

@@ -204,7 +204,7 @@ class DestinationTracer:
             return Reach.undecided(source, doubt.key, for_any_source(doubt).title, cause)
         if diagnosis.verdict is Verdict.CONTROLLER:  # the next hop may reply, unless a wrong route chose it
             is_open = cause is None or self._destination.kind == "address"
-        if is_open:
+        if is_open or problem.verdict is Verdict.UNKNOWN:
             return Reach.undecided(source, problem.key, problem.title, cause)
         return Reach.blocked(source, problem.key, problem.title, cause)
 

@@ -91,7 +91,7 @@ class ConnectionCheck:
         return result
 
     def find_problem(self, first: TraceResult) -> Finding | None:
-        """Return why the connection that a packet opens fails; None if the packet and its reply arrive."""
+        """Return why the connection that a packet opens fails, or may; None if the packet and its reply arrive."""
         result = pass_gateway(self._cluster, trace_deciding_packet(first, self.simulate), cancel=self._cancel)
         gateway = result.observed.gateway
         if gateway is not None:
@@ -102,7 +102,7 @@ class ConnectionCheck:
             return None  # a reply through the gateway is not traced
         path = trace_return_path(self._cluster, result, known=self._known, run=self._simulate_reply)
         if path is None or not path.why:
-            return None
+            return path.doubt if path else None
         title = tr("Delivered, but the reply is lost: {reason}", reason=path.why)
         return verdict_finding(LOST_REPLY, Verdict.DROPPED, title)
 
@@ -120,7 +120,7 @@ class ConnectionCheck:
         diagnosis = result.diagnosis
         if not diagnosis.is_by_flows and diagnosis.verdict in (Verdict.LEFT, Verdict.UNKNOWN):
             return BackendCheck(for_any_source(diagnosis.deciding), is_open=True)
-        return BackendCheck(problem)
+        return BackendCheck(problem, is_open=problem is not None and problem.verdict is Verdict.UNKNOWN)
 
     def _to_backend(self, first: TraceResult | TracePlan, backend: str) -> TraceResult:
         if isinstance(first, TracePlan):

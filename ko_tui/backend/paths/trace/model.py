@@ -24,7 +24,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS, Observ
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.paths.trace.request import OUTPUT_FORMS, Engine, TraceRequest
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.packet import Packet, split_port
@@ -239,7 +239,8 @@ class TraceResult(Struct, frozen=True, dict=True):
         if whole.verdict is Verdict.LEFT and self.diagnosis.has_difference:
             return None  # it lacks a translation or a route, which something outside of OVN may make up for
         if whole.verdict in (Verdict.DELIVERED, Verdict.LEFT, Verdict.REPLIED):
-            return not (self.return_path and self.return_path.why)
+            reply = self.return_path
+            return None if reply and reply.doubt else not (reply and reply.why)
         if whole.verdict is Verdict.CONTROLLER:
             # The next hop may reply, unless a route that is meant for other destinations chose it.
             is_misrouted = whole.cause_object is not None and self.plan.destination.kind != "address"
@@ -301,3 +302,14 @@ class ReturnPath(Struct, frozen=True):
     result: TraceResult
     why: str
     next_steps: tuple[NextStep, ...] = ()
+
+    @property
+    def doubt(self) -> Finding | None:
+        """The verdict on the connection if the flows deliver the reply, but whether it arrives is unknown."""
+        for part in () if self.why else self.result.parts:
+            if part.diagnosis.verdict is Verdict.UNKNOWN:
+                finding = part.diagnosis.deciding
+                return replace(
+                    finding, title=tr("Delivered, but the reply may be lost. {why}", why=finding.title)
+                )
+        return None

@@ -78,9 +78,9 @@ def check_return_path(
 
 @trace_check
 def with_return_path(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
-    """Return a trace with :func:`check_return_path`. If that fails, the verdict is unknown."""
+    """Return a trace with :func:`check_return_path`. If that fails or is in doubt, the verdict is unknown."""
     try:
-        return replace(result, return_path=check_return_path(cluster, result, cancel=cancel))
+        path = check_return_path(cluster, result, cancel=cancel)
     except (ExecCancelledError, RequestCancelledError):
         raise
     except KoError as error:
@@ -88,6 +88,7 @@ def with_return_path(cluster: Cluster, result: TraceResult, *, cancel: Cancel | 
         return result.with_verdict(
             verdict_finding("reply_not_traced", Verdict.UNKNOWN, title, error.next_step)
         )
+    return result.with_verdict(path.doubt) if path and path.doubt else replace(result, return_path=path)
 
 
 def cluster_of(cluster: Cluster, part: TraceResult) -> Cluster:

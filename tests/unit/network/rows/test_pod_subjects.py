@@ -9,9 +9,11 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.commands.inventory.port_states import read_facts
+from ko_tui.backend.commands.inventory.pod_checks import trace_nics
+from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.nodes.devices import check_nics
 from ko_tui.backend.network.row_checks import pod_subjects
 from ko_tui.backend.paths.reach.classes import has_own_port
 from tests.changed_rows import ChangedCluster
@@ -68,10 +70,9 @@ def test_differences_of_a_pod_after_mutations(changed: ChangedCluster) -> None:
 
 @pytest.mark.slow
 def test_connections_of_each_pod(changed: ChangedCluster) -> None:
-    whole = read_facts(changed.session)
-    assert whole.blocked
+    whole = PodSurvey()
+    whole.read_all(changed.session)
+    assert any(whole.traces.policies.values())
     for nics in _pods(changed.session):
-        keys = {nic.key for nic in nics}
-        narrow = read_facts(changed.session, only=keys, nics=nics)
-        assert narrow.blocked == {key: state for key, state in whole.blocked.items() if key in keys}
-        assert narrow.unreached == {key: states for key, states in whole.unreached.items() if key in keys}
+        narrow = trace_nics(changed.session, nics, check_nics(changed.session, nics).result, None)
+        assert list(map(narrow.findings, nics)) == list(map(whole.traces.findings, nics))

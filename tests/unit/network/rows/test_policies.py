@@ -7,13 +7,12 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.commands.inventory.endpoint_faults import differences_by_name
-from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model import model as state
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.backend.paths.trace.plan import make_plan
@@ -235,7 +234,8 @@ def test_a_drop_made_by_hand_marks_only_the_pods_that_it_singles_out(
     by_hand(cluster, "drop", match)
     differences = [item for item in row_differences(cluster.session) if item.table == "ACL"]
     assert len(differences) == 1
-    assert list(differences_by_name(Health(0.0, checked=CheckResult([*differences])))) == pods
+    problems = EndpointProblems(CheckResult([*differences]))
+    assert [end.key for end in cluster.session.inventory().endpoints if problems.own(end)] == pods
 
 
 def test_the_rows_of_a_deleted_policy() -> None:

@@ -9,9 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ko_tui.backend.commands.follow.conntrack import check_conntrack_table
-from ko_tui.backend.commands.follow.evidence import LossEvidence
+from ko_tui.backend.commands.follow.evidence import LossEvidence, known_cause
 from ko_tui.backend.commands.follow.firewall import PacketHeaders, find_dnat_rule, read_nat_rules
-from ko_tui.backend.commands.follow.health import cause_from_status
 from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
 from ko_tui.backend.commands.follow.model import MIN_MTU, Leg, cause
 from ko_tui.backend.commands.follow.tunnel import devices, routes
@@ -153,12 +152,10 @@ def _check_path_mtu(tunnel: Tunnel) -> Finding | None:
     small = tunnel.passed_size
     large = tunnel.lost_size
     if small and min(*tunnel.leg.missing.values(), large) > max(small, MIN_MTU):
-        return cause_from_status(tunnel.cluster, tunnel.leg.path) or cause(
-            "mtu", small=small, large=large, **nodes
-        )
+        return known_cause(tunnel.cluster, tunnel.leg.path) or cause("mtu", small=small, large=large, **nodes)
     if tunnel.leg.arrived_sizes or large + tunnel.overhead <= _ALWAYS_FITS:
         return None
-    status = cause_from_status(tunnel.cluster, tunnel.leg.path, *nodes.values())
+    status = known_cause(tunnel.cluster, tunnel.leg.path, *nodes.values())
     return status or cause("tunnel_large", size=large + tunnel.overhead, port=tunnel.port, **nodes)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.commands.follow.health import cause_from_status
+from ko_tui.backend.commands.follow.evidence import known_cause
 from ko_tui.backend.commands.follow.model import cause
 from ko_tui.backend.commands.follow.tunnel.devices import check_address, check_mtu, check_nic, check_nic_mtu
 from ko_tui.backend.commands.follow.tunnel.ends import Tunnel
@@ -61,7 +61,7 @@ def check_other_device(tunnel: Tunnel) -> Finding | None:
     if device.name in (used, "lo"):
         return None
     facts = {"used": used, "interface": device.name, "port": tunnel.port, **_facts(tunnel)}
-    status = cause_from_status(tunnel.cluster, tunnel.leg.path, tunnel.sender.node, tunnel.receiver.node)
+    status = known_cause(tunnel.cluster, tunnel.leg.path, tunnel.sender.node, tunnel.receiver.node)
     return status or cause("tunnel_rerouted" if is_rerouted else "tunnel_other_device", **facts)
 
 

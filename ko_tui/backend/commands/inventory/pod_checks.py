@@ -1,0 +1,82 @@
+"""Check and trace only what concerns one pod, so that not all pods have to be listed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import closing
+from functools import partial
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.inventory.pod_peers import with_filtered_senders, with_target_backends
+from ko_tui.backend.commands.inventory.policy_check import PolicyCheck
+from ko_tui.backend.commands.inventory.port_states import EndpointChecks, EndpointTraces
+from ko_tui.backend.commands.status.connection_cache import limit_to_faults
+from ko_tui.backend.commands.status.connections import PodConnections
+from ko_tui.backend.commands.status.consequences import with_problems
+from ko_tui.backend.commands.status.tracing import trace_connections
+from ko_tui.backend.model.budget import has_own_netns
+from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import endpoints_on
+from ko_tui.backend.model.pods import entered_pods
+from ko_tui.backend.model.ports import nic_of_port
+from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
+from ko_tui.backend.network.ports.subject import Nic, needs_port
+from ko_tui.backend.network.row_checks import pod_subjects
+from ko_tui.backend.paths.reach.reachability import Reachability
+from ko_tui.errors import KoError
+from ko_tui.ovn.object_ref import ObjectRef
+
+
+def check_nics(
+    cluster: Cluster, nics: Sequence[Endpoint], blamed: Iterable[ObjectRef] = ()
+) -> EndpointChecks:
+    """Check the NICs of a pod, what they depend on, and the rows of the objects ``blamed`` for its traffic."""
+    with closing(Model(cluster, is_narrow=True)) as model:
+        ports = [nic_of_port(model, f"{NODE_PORT}{nic.node}") if nic.host_network else nic for nic in nics]
+        subjects: list[Subject] = [Nic.of(nic) for nic in ports if nic and needs_port(nic)]
+        subjects += (SubnetGateway.named(Subnet, nic.switch) for nic in nics if nic.switch)
+        subjects += () if cluster.is_past else pod_subjects(model, nics, blamed)
+        return EndpointChecks(
+            check_subjects(model, subjects),
+            model.namespace,
+            entered_pods=entered_pods(model, filter(has_own_netns, nics)),
+            is_saved=not cluster.live,
+            is_past=cluster.is_past,
+        )
+
+
+def trace_nics(
+    cluster: Cluster, nics: Sequence[Endpoint], result: CheckResult, cancel: Cancel | None
+) -> EndpointTraces:
+    """Trace the connections from and to the NICs of a pod with a ``result``. Errors leave them unknown."""
+    connections = PodConnections()
+    try:
+        endpoints = endpoints_on(cluster, nics[0].node, cancel)
+        faulty = [problem.subject.node for problem in result.problems if problem.verdict]
+        limit = limit_to_faults(cluster, faulty, result.problems)
+        new_tracer = partial(Reachability, cluster, cancel=cancel, reasons=False, nodes=limit)
+        keys = {nic.key for nic in nics}
+        tracer = new_tracer(endpoints=with_target_backends(cluster, endpoints))
+        connections = trace_connections(cluster, tracer, lambda nic: nic.key in keys)
+        if blamed := [
+            failure.cause for failure in connections.failures() if failure.cause and failure.is_intended
+        ]:
+            result = check_nics(
+                cluster, nics, blamed
+            ).result  # such as a policy of the DNS pods that lacks a row
+        connections = with_problems(connections, result)
+        check = PolicyCheck(
+            cluster, new_tracer(endpoints=with_filtered_senders(cluster, nics, endpoints, cancel))
+        )
+        policies = {(nic.key, nic.uid): check.finding(nic) for nic in check.endpoints if nic.key in keys}
+    except KoError as error:
+        return EndpointTraces(replace(connections, not_checked=error.what))
+    return EndpointTraces(connections, policies, is_stale=bool(doubts(cluster)), is_stopped=True)

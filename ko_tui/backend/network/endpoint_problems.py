@@ -1,0 +1,50 @@
+"""Look up the problems of an endpoint, and of the objects that it depends on."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.difference import differences_in
+from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.ovn.object_ref import ObjectRef
+
+
+class EndpointProblems:
+    """The problems of a CheckResult, by endpoint and by object."""
+
+    def __init__(self, result: CheckResult) -> None:
+        self._by_name: dict[str, list[Problem]] = defaultdict(list)
+        self._by_object: dict[tuple[str, str], list[Problem]] = defaultdict(list)
+        for problem in (*result.problems, *(problem for problem in result.expected if problem.brief)):
+            if isinstance(problem.subject, Nic):
+                self._by_name[problem.subject.name].append(problem)
+            elif owner := problem.owner:
+                self._by_object[owner.kind, owner.path].append(problem)
+        for difference in differences_in(result.problems):
+            if difference.uuid:
+                self._by_object[difference.table, difference.uuid].append(difference)
+            for name in difference.endpoints if difference.is_fault else ():
+                self._by_name[name].append(difference)
+
+    def own(self, endpoint: Endpoint) -> Sequence[Problem]:
+        """Return those of its port, and the rows that change its traffic. With hostNetwork, it has its node's port."""
+        problems = [*self._by_name.get(endpoint.key, ()), *self._by_name.get(endpoint.lsp, ())]
+        if endpoint.host_network:
+            problems += (item for item in self._by_name.get(f"node//{endpoint.node}", ()) if item.brief)
+        return problems
+
+    def inherited(self, endpoint: Endpoint) -> Sequence[Problem]:
+        """Return those of its Subnet and its Node, or of its Service."""
+        if endpoint.kind == "service":
+            return self._by_object.get(("Service", endpoint.title), ())
+        of_subnet = self._by_object.get(("Subnet", endpoint.switch), ())
+        return [*of_subnet, *self._by_object.get(("Node", endpoint.node), ())]
+
+    def of_object(self, item: ObjectRef) -> Sequence[Problem]:
+        """Return those of an object or a row."""
+        row = item.kind, item.uuid
+        return self._by_object.get(row if row in self._by_object else (item.kind, item.path), ())
