@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.capture.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
 from ko_tui.backend.commands.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
@@ -562,7 +563,7 @@ def test_a_pod_that_sends_larger_packets_than_its_node_takes(mtu: int, lost: int
 
 def test_evidence_that_cannot_be_read_is_reported(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
-    cluster = ChangedCluster(MODEL)
+    cluster = ChangedCluster(str(demo_path()))
     fail_commands(cluster, "dump-aggregate", ClusterError("No access."))
     path = way(session, "default/client default/web-1", CLIENT, SERVER)
     assert known_cause(cluster.session, path, NODE) is None
@@ -581,11 +582,9 @@ def test_a_cause_is_on_the_given_node_or_at_an_end(
     session: Session, monkeypatch: pytest.MonkeyPatch, problem: type[Problem], node: str, key: str | None
 ) -> None:
     monkeypatch.undo()
-    cluster = ChangedCluster(MODEL)
+    cluster = ChangedCluster(str(demo_path()))
     make(cluster, problem)
-    finding = known_cause(
-        cluster.session, way(session, "default/client default/multi-peer", CLIENT, SERVER), node
-    )
+    finding = known_cause(cluster.session, way(session, "default/client default/web-1", CLIENT, SERVER), node)
     assert (finding and finding.key) == key
 
 
