@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import Resource
 from ko_tui.backend.commands.inventory.network_map import NetworkMap
-from ko_tui.backend.commands.inventory.pod_checks import trace_nics
+from ko_tui.backend.commands.inventory.pod_checks import trace_one_pod
 from ko_tui.backend.commands.inventory.pods import Pods
 from ko_tui.backend.commands.inventory.port_states import EndpointChecks, endpoint_findings, port_states
 from ko_tui.backend.commands.reach.reach_query import ReachQuery
@@ -71,7 +71,7 @@ def test_a_policy_is_not_a_problem_of_its_pod(healthy: Session) -> None:
 def test_a_policy_does_not_hide_a_failed_read(healthy: Session) -> None:
     pod = find_endpoint(healthy, "prod/db-0", "")
     checks = EndpointChecks(CheckResult(unread={None: [UnreadError("timed out", is_error=True)]}))
-    traces = trace_nics(healthy, [pod], checks.result, None)
+    traces = trace_one_pod(healthy, [pod], checks.result, None)
     assert port_states([pod], checks, traces)[pod.key].severity is Severity.UNKNOWN
     assert [state.key for state in endpoint_findings(pod, checks, traces)] == [
         "connection.blocked",

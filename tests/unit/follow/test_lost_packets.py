@@ -561,12 +561,12 @@ def test_a_pod_that_sends_larger_packets_than_its_node_takes(mtu: int, lost: int
     assert (found is not None) == (mtu > 1400 and lost > 2)
 
 
-def test_evidence_that_cannot_be_read_is_reported(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_evidence_that_cannot_be_read_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
     cluster = ChangedCluster(str(demo_path()))
-    fail_commands(cluster, "dump-aggregate", ClusterError("No access."))
-    path = way(session, "default/client default/web-1", CLIENT, SERVER)
-    assert known_cause(cluster.session, path, NODE) is None
+    fail_commands(cluster, "list Interface", ClusterError("No access."))
+    path = way(cluster.session, "default/client default/web-1", CLIENT, SERVER)
+    assert known_cause(cluster.session, path) is None
     assert [(finding.severity, finding.facts["node"]) for finding in path.unread] == [("unknown", NODE)]
 
 
@@ -579,12 +579,14 @@ def test_evidence_that_cannot_be_read_is_reported(session: Session, monkeypatch:
     ],
 )
 def test_a_cause_is_on_the_given_node_or_at_an_end(
-    session: Session, monkeypatch: pytest.MonkeyPatch, problem: type[Problem], node: str, key: str | None
+    monkeypatch: pytest.MonkeyPatch, problem: type[Problem], node: str, key: str | None
 ) -> None:
     monkeypatch.undo()
     cluster = ChangedCluster(str(demo_path()))
     make(cluster, problem)
-    finding = known_cause(cluster.session, way(session, "default/client default/web-1", CLIENT, SERVER), node)
+    finding = known_cause(
+        cluster.session, way(cluster.session, "default/client default/web-1", CLIENT, SERVER), node
+    )
     assert (finding and finding.key) == key
 
 

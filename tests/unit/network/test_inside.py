@@ -105,3 +105,4 @@ def test_unknown_verdict_on_the_reply_is_no_tick(cluster: ChangedCluster, words:
         assert (trace.ok, result.reached, result.key) == (None, None, inside.NoDefaultRoute.key)
     else:
         assert "10.16.0.13:8080" in result.unknown
+        assert not trace.ok

@@ -81,7 +81,7 @@ class AnyDifference(Difference, frozen=True):
 
 def test_a_policy_with_missing_rows_intends_nothing_for_its_pods() -> None:
     problem = AnyDifference(
-        row_subject(POLICY.kind, POLICY.path), type="missing", table="ACL", affected=["a/1"]
+        subject=row_subject(POLICY.kind, POLICY.path), type="missing", table="ACL", affected=["a/1"]
     )
     check = TargetCheck("dns", 9, failures=[failure_of(name, "acl", POLICY) for name in "12"])
     connections = with_problems(PodConnections([check]), CheckResult([problem]))
@@ -91,7 +91,7 @@ def test_a_policy_with_missing_rows_intends_nothing_for_its_pods() -> None:
 
 @pytest.mark.parametrize("kind", ["ACL", "Subnet"])
 def test_an_acl_does_not_explain_another_loss_of_its_pods(kind: str) -> None:
-    problem = AnyDifference(row_subject(kind, "1"), type="unowned", table="ACL", affected=["a/1"])
+    problem = AnyDifference(subject=row_subject(kind, "1"), type="unowned", table="ACL", affected=["a/1"])
     check = TargetCheck("dns", 9, failures=[failure_of("1", "no_route")])
     (failure,) = with_problems(PodConnections([check]), CheckResult([problem])).failures()
     assert (failure.problem is None) == (kind == "ACL")

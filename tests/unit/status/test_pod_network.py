@@ -60,7 +60,7 @@ def test_the_databases_tell_the_missing_step(row: Change, title: str) -> None:
 def test_every_nic_of_a_pod_is_checked() -> None:
     session = changed_model(("sb", "Port_Binding", "multi.default.net1.default.ovn", NO_NODE))
     report = explain_network(session, find_endpoint(session, "default/multi", "default"))
-    assert report.title.endswith("The port of default/multi@net1.default.ovn is not bound to any node")
+    assert report.title.startswith("default/multi@net1.default.ovn has no network")
 
 
 def test_a_pod_of_another_namespace_is_suggested(capsys: pytest.CaptureFixture[str]) -> None:

@@ -35,7 +35,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.object_ref import ObjectRef
 
 
-def check_nics(
+def check_one_pod(
     cluster: Cluster, nics: Sequence[Endpoint], blamed: Iterable[ObjectRef] = ()
 ) -> EndpointChecks:
     """Check the NICs of a pod, what they depend on, and the rows of the objects ``blamed`` for its traffic."""
@@ -53,7 +53,7 @@ def check_nics(
         )
 
 
-def trace_nics(
+def trace_one_pod(
     cluster: Cluster, nics: Sequence[Endpoint], result: CheckResult, cancel: Cancel | None
 ) -> EndpointTraces:
     """Trace the connections from and to the NICs of a pod with a ``result``. Errors leave them unknown."""
@@ -69,7 +69,7 @@ def trace_nics(
         if blamed := [
             failure.cause for failure in connections.failures() if failure.cause and failure.is_intended
         ]:
-            result = check_nics(
+            result = check_one_pod(
                 cluster, nics, blamed
             ).result  # such as a policy of the DNS pods that lacks a row
         connections = with_problems(connections, result)

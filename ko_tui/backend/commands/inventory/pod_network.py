@@ -140,7 +140,8 @@ def headline(nic: Endpoint, verdict: str, cause: Finding) -> str:
 
 
 def failure_headline(nic: Endpoint, cause: Finding) -> str:
-    """Return that a pod has no network, or that this is unknown."""
+    """Return that a pod has no network, or that this is unknown. If only an attached NIC has none, that is named."""
+    nic = next((other for other in nic.attached if other.key == cause.object), nic)
     if cause.severity is Severity.UNKNOWN:
         return headline(nic, tr("The network of {pod} could not be checked", pod=nic.key), cause)
     return headline(nic, tr("{pod} has no network", pod=nic.key), cause)

@@ -14,7 +14,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.diagnose.checks import DiagnoseScope, diagnose
 from ko_tui.backend.commands.inventory.empty_service import explain_empty_service
-from ko_tui.backend.commands.inventory.pod_checks import trace_nics
+from ko_tui.backend.commands.inventory.pod_checks import check_one_pod, trace_one_pod
 from ko_tui.backend.commands.inventory.pod_network import failure_headline, headline, pod_network
 from ko_tui.backend.commands.inventory.pod_prefetch import prefetch_for_pod
 from ko_tui.backend.commands.inventory.pod_survey import read_states
@@ -51,7 +51,6 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
-from ko_tui.backend.network.nodes.devices import check_nics
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.services.endpoints import NoEndpoints
@@ -204,8 +203,8 @@ def _manifest_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
 
 def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
     """Return what works for a pod that has been set up, and then its problems, causes first."""
-    checks = check_nics(cluster, nics)
-    traces = run_check(trace_nics, cluster, nics, checks.result, cancel)
+    checks = check_one_pod(cluster, nics)
+    traces = run_check(trace_one_pod, cluster, nics, checks.result, cancel)
     if isinstance(traces, Crash):
         traces = EndpointTraces(PodConnections(crashes=[traces]))
     connections = traces.connections or PodConnections()

@@ -9,11 +9,10 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.commands.inventory.pod_checks import trace_nics
+from ko_tui.backend.commands.inventory.pod_checks import check_one_pod, trace_one_pod
 from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.network.nodes.devices import check_nics
 from ko_tui.backend.network.row_checks import pod_subjects
 from ko_tui.backend.paths.reach.classes import has_own_port
 from tests.changed_rows import ChangedCluster
@@ -74,5 +73,5 @@ def test_connections_of_each_pod(changed: ChangedCluster) -> None:
     whole.read_all(changed.session)
     assert any(whole.traces.policies.values())
     for nics in _pods(changed.session):
-        narrow = trace_nics(changed.session, nics, check_nics(changed.session, nics).result, None)
+        narrow = trace_one_pod(changed.session, nics, check_one_pod(changed.session, nics).result, None)
         assert list(map(narrow.findings, nics)) == list(map(whole.traces.findings, nics))
