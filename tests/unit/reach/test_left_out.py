@@ -228,7 +228,7 @@ def test_reach_reports_a_failed_comparison(
 
 
 def test_cancelled_pods_are_not_called_unreadable(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    def interrupt(_: object, cancel: Cancel, **__: object) -> None:
+    def interrupt(*_: object, cancel: Cancel) -> None:
         cancel.cancel()
         raise RequestCancelledError("Stopped.")
 
