@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.progress import counted
+from ko_tui.backend.access.progress import counted, raise_if_cancelled
 from ko_tui.backend.access.replicas.database_size import LARGE_FLOWS
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause
@@ -20,7 +20,6 @@ from ko_tui.backend.commands.history.new_service import describe_unwritten, serv
 from ko_tui.backend.commands.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK
 from ko_tui.backend.commands.history.replay import MATCH_TABLES, PastTrace, trace_on_state
 from ko_tui.backend.commands.history.target_ports import container_ports, target_ports
-from ko_tui.backend.access.progress import raise_if_cancelled
 from ko_tui.backend.model.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.model.finding import Finding

@@ -70,7 +70,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
 def _vlan_id(pod: Endpoint, model: Model) -> str:
     """Return the ID in the Vlan of a pod's subnet, or else the one that the pod started with."""
     subnet = model.object(Subnet, pod.switch)
-    vlan = model.object(Vlan, subnet.spec.vlan) if subnet else None
+    vlan = model.object(Vlan, subnet.vlan) if subnet else None
     return str(vlan.spec.id) if vlan else pod.vlan
 
 
@@ -80,11 +80,11 @@ def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None
         return None
     old_limit, new_limit = MAX_RECIRCULATIONS
     for position, (chassis, stages) in enumerate(_stages_by_chassis(trace, known_bindings(model))):
-        count = recirculations(stages) + (position > 0)  # a packet from a tunnel recirculates once more
-        if count <= old_limit:
-            continue
         node = (known_chassis(model) or {}).get(chassis)
         if not node or not in_userspace(model, node):
+            continue
+        count = recirculations(stages) + (position > 0)  # a packet from a tunnel recirculates once more
+        if count <= old_limit:
             continue
         release = read_or(None, ovs_release, model, node)
         if count > new_limit or (release is not None and release < (3, 3)):
