@@ -30,9 +30,7 @@ def render_check(result: CheckResult, query: Check, page: Page) -> Iterator[Bloc
 
 def unreadable_text(finding: Finding) -> str:
     """Return a sentence for a kind of object that could not be listed, or for another limit of a result."""
-    if finding.key != "unread":
-        return join(" ", filter(None, (finding.title, finding.next_step)))
-    return tr("{kind} objects could not be read: {reason}", kind=finding.object, reason=finding.evidence)
+    return join(" ", filter(None, (finding.title, finding.next_step)))
 
 
 def connectivity_lines(results: Sequence[ConnectivityResult], *, show_passed: bool = False) -> list[Line]:

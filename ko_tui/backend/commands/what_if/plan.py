@@ -25,9 +25,10 @@ from ko_tui.backend.commands.what_if.validation import (
     validate,
 )
 from ko_tui.backend.commands.what_if.writers import WRITERS
-from ko_tui.backend.model.finding import Finding, unread
-from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import join_first, unread_finding
 from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.network.writers.manifests import (
     ObjectManifest,
@@ -145,7 +146,7 @@ class _Planner:
         except (ForbiddenError, NotInSnapshotError) as error:
             if _merges(manifest):
                 raise
-            self.plan.findings.append(unread(manifest.kind, error.what, error.next_step, about=manifest.kind))
+            self.plan.findings.append(unread_finding(UnreadError.of(error, manifest.kind)))
             self.plan.manifests.append(manifest)
             return
         existing = replace(ObjectManifest.of(manifest.kind, old), old=old)

@@ -70,7 +70,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
 def _vlan_id(pod: Endpoint, model: Model) -> str:
     """Return the ID in the Vlan of a pod's subnet, or else the one that the pod started with."""
     subnet = model.object(Subnet, pod.switch)
-    vlan = model.object(Vlan, subnet.vlan) if subnet else None
+    vlan = model.object(Vlan, subnet.spec.vlan) if subnet else None
     return str(vlan.spec.id) if vlan else pod.vlan
 
 

@@ -15,8 +15,8 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.doubts import doubts
-from ko_tui.backend.model.finding import Finding, unread
-from ko_tui.backend.model.findings import inventory_findings, known_objects
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import inventory_findings, known_objects, unread_finding
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.unread import UnreadError
@@ -153,7 +153,7 @@ def _ingress_rules(
             try:
                 policy = decode_policy(kind, item.raw)
             except UnreadError as error:
-                findings.append(unread(kind, error.reason))
+                findings.append(unread_finding(UnreadError(error.reason, source=kind)))
                 continue
             if isinstance(policy.subject, GroupMembers):
                 yield (
