@@ -123,7 +123,7 @@ def join(separator: str, parts: Iterable[str]) -> str:
 
 def abbreviate(names: Sequence[str], most: int, separator: str = ", ") -> str:
     """Return the first names, and the number of the others: ``a, b and 3 more``."""
-    shown = join(separator, names[:most])
+    shown = separator.join(names[:most])
     omitted = len(names) - most
     return tr("{names} and {count:,} more", names=shown, count=omitted) if omitted > 0 else shown
 

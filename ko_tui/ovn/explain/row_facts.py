@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from ko_tui.catalog import text_for
-from ko_tui.i18n import abbreviate, english, join, tr
+from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.explain.history_rows import HistoryRows
 from ko_tui.ovn.explain.northbound import NbRow, policy_next_hops
 from ko_tui.ovn.explain.objects import describe_object
@@ -92,7 +92,13 @@ class FactChange(NamedTuple):
         )
 
     def _listed(self, values: Sequence[str]) -> str:
-        return abbreviate(values, _MAX_LISTED.get(self.form, len(values)))
+        limit = _MAX_LISTED.get(self.form, len(values))
+        text = join(", ", values[:limit])
+        return (
+            tr("{names} and {count:,} more", names=text, count=len(values) - limit)
+            if values[limit:]
+            else text
+        )
 
 
 class FactReader(Struct, frozen=True):
