@@ -27,8 +27,9 @@ class EndpointProblems:
         for difference in differences_in(result.problems):
             if difference.uuid:
                 self._by_object[difference.table, difference.uuid].append(difference)
-            for name in difference.endpoints if difference.is_fault else ():
-                self._by_name[name].append(difference)
+            if difference.is_fault:
+                for name in difference.endpoints:
+                    self._by_name[name].append(difference)
 
     def own(self, endpoint: Endpoint) -> Sequence[Problem]:
         """Return those of its port, and the rows that change its traffic. With hostNetwork, it has its node's port."""

@@ -7,6 +7,8 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
+from textual.timer import Timer
+
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.age import age_piece, is_old
@@ -38,12 +40,12 @@ class StateReader:
         self.parts_read: set[str] = set()
         self._states: dict[str, Finding] = {}
         self._visible: Sequence[str] = ()
-        self._waiting: set[str] = set()  # the parts that a timer will read
+        self._waiting: dict[str, Timer] = {}  # the parts that a timer will read
         self._age = ""  # of the states; "" while they are current
 
     def read(self, part: str) -> None:
         """Read a part of INTERVALS. Its first reading starts the next part; on a live cluster each one repeats."""
-        self._waiting.discard(part)
+        self._waiting.pop(part, None)
         if not is_shown(self._screen) or (part in self.parts_read and busy_seconds(self._screen)):
             self._read_later(part, 1)
             return
@@ -62,6 +64,19 @@ class StateReader:
                 self.read(part)
             if part not in self.parts_read:
                 return  # it starts the next part
+
+    def use_shared_traces(self) -> None:
+        """Read the connections without the usual delay if the Status screen has traced them."""
+        session = self._screen.session
+        if session is None or "connections" not in self._waiting:
+            return
+        from ko_tui.backend.commands.status.connection_cache import (
+            last_connections,
+        )  # not before the first paint
+
+        if last_connections(session) is not None:
+            self._waiting["connections"].stop()
+            self.read("connections")
 
     def prefer(self, keys: Sequence[str]) -> None:
         """Trace the connections of these endpoints before those of the others."""
@@ -83,17 +98,14 @@ class StateReader:
             stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.states()))
 
     def _read_later(self, part: str, seconds: float) -> None:
-        self._waiting.add(part)
-        self._screen.set_timer(seconds, partial(self.read, part))
+        self._waiting[part] = self._screen.set_timer(seconds, partial(self.read, part))
 
     def _finished(self, part: str) -> None:
         if part == "ports" and part not in self.parts_read:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:
-            if self.survey and self.survey.traces.connections:  # Status has loaded the flows
-                self.read("connections")
-            else:
-                self._read_later("connections", self._screen.ko.timing.connections_delay)
+            self._read_later("connections", self._screen.ko.timing.connections_delay)
+            self.use_shared_traces()
         self.parts_read.add(part)
         if self._screen.session is not None and self._screen.session.live:
             self._read_later(part, INTERVALS[part])

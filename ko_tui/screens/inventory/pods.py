@@ -239,6 +239,9 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.query_one(ListPanel).set_titles(HEADING, footer)
         self._update_pane()
 
+    def on_screen_resume(self) -> None:
+        self.state_reader.use_shared_traces()
+
     def update_title(self) -> None:
         if self.updates.live:
             self.taken_at = now()

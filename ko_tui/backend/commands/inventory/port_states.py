@@ -150,7 +150,7 @@ class EndpointTraces(Struct, frozen=True, dict=True):
     @cached_property
     def _failed(self) -> Mapping[str, Sequence[Finding]]:
         states: dict[str, list[Finding]] = {}
-        for failure in self.connections.failures() if self.connections else ():
+        for failure in (self.connections or PodConnections()).failures():
             earlier = states.setdefault(failure.pod, [])
             is_explained = bool(earlier) and earlier[0].key == "connection.gateway"
             if not is_explained and (state := pod_state(failure)) is not None:

@@ -113,7 +113,8 @@ WHOLE_CLUSTER = StatusScope()
 
 def check_scope(model: Model, scope: StatusScope) -> CheckResult:
     """Check the subjects of a scope."""
-    nodes, subnet = scope.nodes, scope.subnet
+    nodes = scope.nodes
+    subnet = scope.subnet
     if not nodes:
         return check_all(model, *_ALL_SUBJECTS)
     endpoints = endpoints_in_scope(model.cluster, nodes)

@@ -306,8 +306,8 @@ class ReturnPath(Struct, frozen=True):
     @property
     def doubt(self) -> Finding | None:
         """The verdict on the connection if the flows deliver the reply, but whether it arrives is unknown."""
-        for part in () if self.why else self.result.parts:
-            if part.diagnosis.verdict is Verdict.UNKNOWN:
+        for part in self.result.parts:
+            if not self.why and part.diagnosis.verdict is Verdict.UNKNOWN:
                 finding = part.diagnosis.deciding
                 return replace(
                     finding, title=tr("Delivered, but the reply may be lost. {why}", why=finding.title)
