@@ -31,6 +31,11 @@ class EndpointProblems:
                 for name in difference.endpoints:
                     self._by_name[name].append(difference)
 
+    @property
+    def names(self) -> set[str]:
+        """The names of the endpoints, ports and objects that have a problem."""
+        return {*self._by_name, *(name for _, name in self._by_object)}
+
     def own(self, endpoint: Endpoint) -> Sequence[Problem]:
         """Return those of its port, and the rows that change its traffic. With hostNetwork, it has its node's port."""
         problems = [*self._by_name.get(endpoint.key, ()), *self._by_name.get(endpoint.lsp, ())]

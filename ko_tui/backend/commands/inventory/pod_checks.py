@@ -76,7 +76,7 @@ def trace_one_pod(
         check = PolicyCheck(
             cluster, new_tracer(endpoints=with_filtered_senders(cluster, nics, endpoints, cancel))
         )
-        policies = {(nic.key, nic.uid): check.finding(nic) for nic in check.endpoints if nic.key in keys}
+        policies = {(nic.lsp, nic.uid): check.finding(nic) for nic in check.endpoints if nic.key in keys}
     except KoError as error:
         return EndpointTraces(replace(connections, not_checked=error.what))
     return EndpointTraces(connections, policies, is_stale=bool(doubts(cluster)), is_stopped=True)

@@ -206,8 +206,7 @@ class PodSurvey:
         check = PolicyCheck(cluster, traced.tracer or new_tracer(cluster, self.health, cancel))
         uids = {endpoint.uid for endpoint in traced.endpoints}
         left = {nic.key: nic for nic in check.endpoints if nic.uid in uids and self._is_needed(nic)}
-        policies = {nic: note for nic, note in dict(self.traces.policies).items() if nic[1] in uids}
-        self.traces = replace(self.traces, policies=policies)
+        policies = {nic: note for nic, note in self.traces.policies.items() if nic[1] in uids}
         in_order = deque(left)
         next_update = time.monotonic() + UPDATE_SECONDS
         with progress.step(
@@ -216,9 +215,10 @@ class PodSurvey:
             while left:
                 visible = [key for key in self.visible if key in left]
                 if endpoint := left.pop(visible[0] if visible else in_order.popleft(), None):
-                    policies[endpoint.key, endpoint.uid] = check.finding(endpoint)
+                    policies[endpoint.lsp, endpoint.uid] = check.finding(endpoint)
                     counter.advance()
-                if len(visible) == 1 or time.monotonic() >= next_update:
+                if len(visible) == 1 or not left or time.monotonic() >= next_update:
+                    self.traces = replace(self.traces, policies=dict(policies))
                     on_change()
                     next_update = time.monotonic() + UPDATE_SECONDS
 

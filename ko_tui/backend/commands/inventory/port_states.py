@@ -117,7 +117,7 @@ def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
 class EndpointTraces(Struct, frozen=True, dict=True):
     """The ``connections`` from pods, or None until they are traced, and the ``policies`` that block those to them.
 
-    ``policies`` has an entry for the key and UID of each endpoint that is done. With ``is_stopped``, no more follow.
+    ``policies`` has an entry for the port and UID of each endpoint that is done. With ``is_stopped``, no more follow.
     """
 
     connections: PodConnections | None = None
@@ -128,12 +128,17 @@ class EndpointTraces(Struct, frozen=True, dict=True):
     def findings(self, endpoint: Endpoint) -> Sequence[Finding]:
         """Return the connections of an endpoint that fail, and the policy that blocks those to it."""
         failed = self._failed.get(endpoint.key, ())
-        policy = self.policies.get((endpoint.key, endpoint.uid))
+        policy = self.policies.get((endpoint.lsp, endpoint.uid))
         return [*failed, policy] if policy else failed
+
+    @property
+    def names(self) -> set[str]:
+        """The keys or ports of the endpoints that have findings."""
+        return {*self._failed, *(port for (port, _), note in self.policies.items() if note)}
 
     def incomplete_state(self, endpoint: Endpoint) -> Finding | None:
         """Return the state of an endpoint whose traces are missing or undecided."""
-        is_done = (endpoint.key, endpoint.uid) in self.policies or not has_own_port(endpoint)
+        is_done = (endpoint.lsp, endpoint.uid) in self.policies or not has_own_port(endpoint)
         if self.connections is None or not is_done:
             return _state("network.untraced" if self.is_stopped else "network.checking")
         return self._unverified.get(endpoint.key)
@@ -167,9 +172,14 @@ def port_states(
 ) -> NetworkStates:
     """Return the state of each endpoint that has a network, or should have one, unless it is not known yet."""
     states = {}
+    marked = checks.problems.names | traces.names  # most pods need no lookup
     for endpoint in endpoints:
-        if findings := endpoint_findings(endpoint, checks, traces):
-            states[endpoint.key] = in_brief(_worst(findings))
+        key = endpoint.key
+        if has_own_netns(endpoint) and marked.isdisjoint((key, endpoint.lsp, endpoint.node, endpoint.switch)):
+            if not checks.is_preliminary:
+                states[key] = _state_without_problem(endpoint, checks, traces)
+        elif findings := endpoint_findings(endpoint, checks, traces):
+            states[key] = in_brief(_worst(findings))
     return states
 
 
@@ -215,8 +225,6 @@ def _state_without_problem(endpoint: Endpoint, checks: EndpointChecks, traces: E
 
 def _worst(findings: Sequence[Finding]) -> Finding:
     """Return the most serious finding. The cause of a failed connection takes its place."""
-    if len(findings) == 1:
-        return findings[0]
     worst = min(findings, key=lambda finding: RANK[finding.severity])
     if worst.key.startswith("connection.") and is_of_problem(findings[0]):
         return replace(findings[0], severity=worst.severity)
