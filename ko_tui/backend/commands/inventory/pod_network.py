@@ -46,7 +46,7 @@ from ko_tui.backend.network.ports.rows import Disabled, Missing
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.catalog import has_text
 from ko_tui.errors import KoError
-from ko_tui.i18n import english, tr
+from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.explain.logs import kube_ovn_message, parse_line
 
 IPS = IP.resource
@@ -132,11 +132,13 @@ def brief_step(step: Finding) -> Finding:
 
 
 def headline(nic: Endpoint, verdict: str, cause: Finding) -> str:
-    """Return a verdict on a pod, with its cause if that is one clause and does not name the pod again."""
+    """Return a verdict on a pod with its cause, unless that would name the pod again or need a second colon."""
     reason = brief_step(cause).title
-    if ": " in english(reason) or nic.key in reason:
-        return tr("{text}.", text=verdict)
-    return tr("{name}: {text}", name=verdict, text=reason)
+    if ": " not in english(reason) and nic.key not in reason:
+        return tr("{name}: {text}", name=verdict, text=reason)
+    sentence = tr("{text}.", text=verdict)
+    can_follow = english(cause.title)[:1].isupper() and nic.key not in cause.title
+    return join(" ", (sentence, cause.title)) if can_follow else sentence
 
 
 def failure_headline(nic: Endpoint, cause: Finding) -> str:

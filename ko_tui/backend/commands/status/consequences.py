@@ -26,6 +26,7 @@ from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, cau
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
+from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -71,7 +72,7 @@ def _problem_on_path(
     faults = list(filter(_can_lose_packets, of_ends))
     if traced is not None and traced.severity is not Severity.INFO:
         return next((problem for problem in faults if problem.key == traced.key), traced)
-    return next(iter(faults), None)
+    return min(faults, key=lambda problem: isinstance(problem, PolicyDifference), default=None)
 
 
 def _can_lose_packets(problem: Problem) -> bool:

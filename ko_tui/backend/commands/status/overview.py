@@ -115,7 +115,9 @@ def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChange
 def table_commands(health: Health) -> list[str]:
     """Return the shell commands that read what the tables of a status show."""
     plane = health.plane
-    reads = [(plane.namespace, northd.pod, NORTHD_STATUS) for northd in plane.northd]
+    reads: list[tuple[str, str, tuple[str, ...]]] = [
+        (plane.namespace, northd.pod, NORTHD_STATUS) for northd in plane.northd
+    ]
     for database, members in plane.members.items():
         reads += [
             (plane.namespace, member.pod, argv) for member in members for argv in member_commands(database)
