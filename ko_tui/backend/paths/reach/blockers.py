@@ -47,7 +47,7 @@ class Blockers:
         known: Mapping[str, Endpoint],
         port_of: Callable[[Endpoint], ProtocolPort],
     ) -> None:
-        self._cluster = cluster
+        self._nodes = NodeLimit(cluster, 0)
         self._classes = classes
         self.endpoints = classes.endpoints
         self._known = known
@@ -95,7 +95,7 @@ class Blockers:
         """Trace a connection. Return what follows from it, and last the trace itself."""
         source = self._classes.endpoints[number]
         request = _request(source, destination, self._port_of(destination))
-        policy, check = _blocking_policy(self._cluster, request, source, destination, self._known)
+        policy, check = _blocking_policy(self._nodes, request, source, destination, self._known)
         footprint = self._classes.footprint(source, destination, check, request)
         if policy is None:
             return [self._file(_Traced(footprint, None), destination)]
@@ -132,8 +132,9 @@ def count_blocked(
 ) -> Counter[str]:
     """Return what :meth:`Blockers.of` does, by a trace for each of a few sources. Raises ClusterError."""
     known = {source.key: source for source in sources}
+    nodes = NodeLimit(cluster, 0)
     results = (
-        _blocking_policy(cluster, _request(source, destination, port), source, destination, known)
+        _blocking_policy(nodes, _request(source, destination, port), source, destination, known)
         for source in sources
         if source.key != destination.key
     )
@@ -149,16 +150,21 @@ def _request(source: Endpoint, destination: Endpoint, port: ProtocolPort) -> Tra
 
 
 def _blocking_policy(
-    cluster: Cluster,
+    nodes: NodeLimit,
     request: TraceRequest,
     source: Endpoint,
     destination: Endpoint,
     known: Mapping[str, Endpoint],
 ) -> tuple[ObjectRef | None, ConnectionCheck]:
-    """Return the policy that drops the first packet of a connection, or None, and what that packet met."""
+    """Return the policy that drops the first packet of a connection, or None, and what that packet met.
+
+    ``nodes`` need admit none: their state does not change what a policy blocks. Use one limit for all traces, since
+    its model reads every port.
+    """
     check_cancelled()
+    cluster = nodes.model.cluster
     tracer = DestinationTracer(cluster, request, destination, known, names_rules=False, traces_reply=False)
-    with NodeLimit(cluster, 0).applied():  # the state of a node does not change what a policy blocks
+    with nodes.applied():
         reach, check, *_ = tracer.trace(source)
     return reach.cause if reach.key in ("acl", "nic_sends") else None, check
 
