@@ -7,7 +7,7 @@ stages, are in ``catalog.py``.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, get_args
@@ -119,6 +119,26 @@ def join(separator: str, parts: Iterable[str]) -> str:
     """Return ``separator.join(parts)``, with the punctuation of the current language."""
     values = {f"part{number}": part for number, part in enumerate(parts)}
     return Phrase(separator.join(f"{{{name}}}" for name in values), values)
+
+
+def abbreviate(names: Sequence[str], most: int, separator: str = ", ") -> str:
+    """Return the first names, and the number of the others: ``a, b and 3 more``."""
+    shown = separator.join(names[:most])
+    omitted = len(names) - most
+    return tr("{names} and {count:,} more", names=shown, count=omitted) if omitted > 0 else shown
+
+
+def format_duration(seconds: float) -> str:
+    """Return a duration as ``90 s``, ``5 min``, ``3 h`` or ``2 days``: in the largest unit that it has two of."""
+    if seconds >= 2 * 86400:
+        return tr("{days:.0f} days", days=seconds / 86400)
+    if seconds >= 2 * 3600:
+        return tr("{hours:.0f} h", hours=seconds / 3600)
+    return (
+        tr("{count} s", count=round(seconds))
+        if seconds < 120
+        else tr("{seconds:.0f} min", seconds=seconds / 60)
+    )
 
 
 def english(text: str) -> str:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import ParamSpec, TypeVar
+
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import (
     ExecCancelledError,
@@ -11,6 +14,10 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.errors import ClusterError, KoError, PolicyRefusal
 from ko_tui.i18n import N_
+
+P = ParamSpec("P")
+T = TypeVar("T")
+D = TypeVar("D")
 
 
 class UnreadError(ClusterError):
@@ -62,5 +69,22 @@ class UnreadError(ClusterError):
 class SkippedError(UnreadError):
     """A fact is outside of the model's budget. The code that set the budget reports what it left out."""
 
+    what = next_step = source = node = ""
+    is_error = False
+    cause = None
+
     def __init__(self) -> None:
-        super().__init__("")
+        """Prepare no texts: a large cluster raises this for most of its pods."""
+
+
+def read_or(default: D, read: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T | D:
+    """Return the result of a read, or ``default`` if it fails. Raises only when cancelled.
+
+    Use it only if a check reports that failure, or for an extra such as a name or a suggestion.
+    """
+    try:
+        return read(*args, **kwargs)
+    except (RequestCancelledError, ExecCancelledError):
+        raise
+    except KoError:
+        return default

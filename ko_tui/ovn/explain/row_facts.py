@@ -94,7 +94,11 @@ class FactChange(NamedTuple):
     def _listed(self, values: Sequence[str]) -> str:
         limit = _MAX_LISTED.get(self.form, len(values))
         text = join(", ", values[:limit])
-        return tr("{text} and {count} more", text=text, count=len(values) - limit) if values[limit:] else text
+        return (
+            tr("{names} and {count:,} more", names=text, count=len(values) - limit)
+            if values[limit:]
+            else text
+        )
 
 
 class FactReader(Struct, frozen=True):

@@ -12,7 +12,7 @@ from ko_tui.backend.commands.history.effect import change_effect
 from ko_tui.backend.commands.history.queries import ChangesResult
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
-from ko_tui.backend.model.database_log.times import cluster_time
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.history.changes import detail_lines, effect_lines
@@ -29,7 +29,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.database_log.log import DatabaseLog
     from ko_tui.backend.paths.reach.comparison import NetworkComparison
@@ -132,12 +132,12 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         else:
             await super().action_back()
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedChanges:
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> LoadedChanges:
         changes, log = changes_since(
             session, self.since, self.subject, everything=self.shows_pods, cancel=cancel
         )
         changes.listed = in_namespace(changes.listed, self.namespace)
-        return LoadedChanges(changes, log, cluster_time(session))
+        return LoadedChanges(changes, log, cluster_now(session))
 
     def show_result(self, result: LoadedChanges) -> None:
         self._loaded = result

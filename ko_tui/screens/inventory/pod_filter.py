@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
 import shlex
 from collections.abc import Callable, Mapping
@@ -11,12 +10,13 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import canonical_address
 from ko_tui.util.filters import REGEX_SIGN, read_filter
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.session import Session
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.finding import Finding
     from ko_tui.screens.inventory.pod_queries import ClosestRows
@@ -113,7 +113,7 @@ class PodTableFilter:
         allows = partial(pod_filter.allows, self._selected_uids, self._states)
         has_options = bool(pod_filter.namespace or pod_filter.kind or pod_filter.problems)
         has_options |= self._selected_uids is not None
-        address = _ip_address(pod_filter.text)
+        address = canonical_address(pod_filter.text)
         if address:  # as a text, 10.16.0.1 would also match 10.16.0.10
             table.restrict(lambda row: address in (*row.ips, *row.outside) and allows(row))
         else:
@@ -134,7 +134,7 @@ class PodTableFilter:
         if not selector:
             return
 
-        def select(session: Session, cancel: Cancel) -> frozenset[str]:
+        def select(session: Cluster, cancel: Cancel) -> frozenset[str]:
             from ko_tui.screens.inventory.pod_queries import select_uids  # loads the backend
 
             return select_uids(selector, session, cancel)
@@ -155,7 +155,7 @@ class PodTableFilter:
         row_texts = self._screen.table.haystack()
         rows = list(self._screen.table.rows)
 
-        def find(session: Session, cancel: Cancel) -> ClosestRows:
+        def find(session: Cluster, cancel: Cancel) -> ClosestRows:
             from ko_tui.screens.inventory.pod_queries import find_closest_rows  # loads the backend
 
             return find_closest_rows(row_texts, rows, text, session, cancel)
@@ -168,11 +168,3 @@ class PodTableFilter:
             table.show_closest(*closest)
             self._screen.update_title()
             self._on_closest()
-
-
-def _ip_address(text: str) -> str:
-    """Return a complete IP address in its canonical form; "" for any other text."""
-    try:
-        return str(ipaddress.ip_address(text))
-    except ValueError:
-        return ""

@@ -7,6 +7,8 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
+from textual.timer import Timer
+
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.age import age_piece, is_old
@@ -17,9 +19,9 @@ from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
+    from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
     from ko_tui.backend.model.finding import Finding
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
@@ -34,16 +36,16 @@ class StateReader:
     def __init__(self, screen: WorkerScreen, show: Callable[[dict[str, Finding]], None]) -> None:
         self._screen = screen
         self._show_states = show
-        self.network_facts: NetworkFacts | None = None
+        self.survey: PodSurvey | None = None
         self.parts_read: set[str] = set()
         self._states: dict[str, Finding] = {}
         self._visible: Sequence[str] = ()
-        self._waiting: set[str] = set()  # the parts that a timer will read
+        self._waiting: dict[str, Timer] = {}  # the parts that a timer will read
         self._age = ""  # of the states; "" while they are current
 
     def read(self, part: str) -> None:
         """Read a part of INTERVALS. Its first reading starts the next part; on a live cluster each one repeats."""
-        self._waiting.discard(part)
+        self._waiting.pop(part, None)
         if not is_shown(self._screen) or (part in self.parts_read and busy_seconds(self._screen)):
             self._read_later(part, 1)
             return
@@ -63,39 +65,47 @@ class StateReader:
             if part not in self.parts_read:
                 return  # it starts the next part
 
+    def use_shared_traces(self) -> None:
+        """Read the connections without the usual delay if the Status screen has traced them."""
+        session = self._screen.session
+        if session is None or "connections" not in self._waiting:
+            return
+        from ko_tui.backend.commands.status.connection_cache import (
+            last_connections,
+        )  # not before the first paint
+
+        if last_connections(session) is not None:
+            self._waiting["connections"].stop()
+            self.read("connections")
+
     def prefer(self, keys: Sequence[str]) -> None:
         """Trace the connections of these endpoints before those of the others."""
         self._visible = keys
-        if self.network_facts is not None:
-            self.network_facts.visible = keys
+        if self.survey is not None:
+            self.survey.visible = keys
 
-    def _read_in_thread(self, part: str, session: Session, cancel: Cancel) -> None:
-        from ko_tui.backend.commands.inventory import (  # the first paint must not wait for the backend
-            network_facts,
-            port_states,
-        )
+    def _read_in_thread(self, part: str, session: Cluster, cancel: Cancel) -> None:
+        from ko_tui.backend.commands.inventory.pod_survey import PodSurvey  # not before the first paint
 
-        facts = self.network_facts = self.network_facts or network_facts.NetworkFacts()
-        facts.visible = self._visible
+        survey = self.survey = self.survey or PodSurvey()
+        survey.visible = self._visible
+        stages = {
+            "ports": survey.read_ports,
+            "findings": survey.read_findings,
+            "connections": survey.read_connections,
+        }
         with short_switch_interval():
-            if part == "ports":
-                updates = port_states.read_ports(session, facts, cancel)
-            elif part == "findings":
-                updates = port_states.read_findings(session, facts, cancel)
-            else:
-                updates = port_states.read_connections(session, facts, cancel)
-            for states in updates:
-                self._screen.report_progress(cancel, states)
+            stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.states()))
 
     def _read_later(self, part: str, seconds: float) -> None:
-        self._waiting.add(part)
-        self._screen.set_timer(seconds, partial(self.read, part))
+        self._waiting[part] = self._screen.set_timer(seconds, partial(self.read, part))
 
     def _finished(self, part: str) -> None:
         if part == "ports" and part not in self.parts_read:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:
             self._read_later("connections", self._screen.ko.timing.connections_delay)
+            self.use_shared_traces()
         self.parts_read.add(part)
         if self._screen.session is not None and self._screen.session.live:
             self._read_later(part, INTERVALS[part])
@@ -106,7 +116,7 @@ class StateReader:
 
     def update_age(self) -> None:
         """Show the states again if their age has changed. It is that of the oldest part."""
-        times = list(self.network_facts.read_at.values()) if self.network_facts is not None else []
+        times = list(self.survey.read_at.values()) if self.survey is not None else []
         read_at = min(times, default=0.0)
         age = age_text(read_at) if is_old(self._screen.session, read_at) or self._awaits_traces() else ""
         if age != self._age:
@@ -115,10 +125,9 @@ class StateReader:
 
     def _awaits_traces(self) -> bool:
         """Return whether a change in the cluster has not been traced for a while."""
-        facts = self.network_facts
-        if facts is None or not facts.is_outdated:
+        if self.survey is None or not self.survey.is_outdated:
             return False
-        return now() - facts.read_at.get("connections", inf) > OUTDATED_SECONDS
+        return now() - self.survey.read_at.get("connections", inf) > OUTDATED_SECONDS
 
     def _show(self) -> None:
         from ko_tui.backend.commands.inventory.port_states import with_age  # as above

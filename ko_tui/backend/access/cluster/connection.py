@@ -52,6 +52,7 @@ from ko_tui.backend.access.replicas.write_watch import WriteWatch, stop_watches
 from ko_tui.backend.access.source import (
     Cancel,
     ForbiddenError,
+    ListOptions,
     NotInSnapshotError,
     OnBytes,
     PodRef,
@@ -183,21 +184,23 @@ class Cluster:
         return self.cache.get("namespace", fetch, max_age=NAMESPACE_AGE).value
 
     def close(self) -> None:
-        """End the commands that still run in pods, and close the connection to the API server."""
+        """End the commands that still run in pods, and close the connections, also those of the other clusters."""
         self._closed.cancel()
         stop_watches([*self.writes.values()])
         if "pool" in vars(self):
             self.pool.shutdown(wait=False, cancel_futures=True)
         self.source.close()
+        for other in filter(None, (self.other, *self.earlier_snapshots)):
+            other.close()
 
     question = staticmethod(question)
 
-    def objects(self, resource: Resource, *, cancel: Cancel | None = None) -> Sequence[KubeObject]:
-        """Return all objects of a kind: one list for each question, which a long session keeps current by a watch.
+    def objects(self, resource: Resource, **options: Unpack[ListOptions]) -> Sequence[KubeObject]:
+        """Return the objects of a kind: one list for each question, which a long session keeps current by a watch.
 
         Raises NotFoundError if the cluster does not have that kind.
         """
-        return self.source.list(resource, cancel=cancel).items
+        return self.source.list(resource, **options).items
 
     def app_pods(self, *apps: str, max_age: float = PODS_AGE) -> Sequence[KubeObject]:
         """Return every pod of Kube-OVN with one of these ``app`` labels, ready or not."""

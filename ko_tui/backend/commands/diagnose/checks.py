@@ -21,15 +21,16 @@ from ko_tui.backend.commands.diagnose.check_groups import CheckGroup, run_groups
 from ko_tui.backend.commands.diagnose.node_settings import NODE_CHECKERS, settings_groups
 from ko_tui.backend.commands.diagnose.pinger import PINGER, run_pingers, validate_targets
 from ko_tui.backend.commands.status.collect import collect_health
-from ko_tui.backend.commands.status.connection_cache import check_connections
+from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, make_finding, quiet, unread
 from ko_tui.backend.model.state.switch_ports import LIST_INTERFACES
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.logs import node_messages
-from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import join, tr
+from ko_tui.errors import UsageError
+from ko_tui.i18n import abbreviate, join, tr
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 
 DiagnoseScope = Literal["all", "node", "subnet", "IPPorts"]
@@ -126,7 +127,7 @@ def _subnet_summary(subnet: Subnet) -> Finding:
         "subnet.addresses",
         about=subnet.name,
         name=subnet.name,
-        cidr=subnet.cidr_block,
+        cidr=subnet.spec.cidr_block,
         vpc=subnet.vpc,
         free=free,
     )
@@ -141,7 +142,7 @@ def _cluster_groups(
             if chassis.unreached:
                 silent.add(chassis.node, chassis.problem)
         is_source = partial(_is_in_scope, frozenset(nodes), subnet)
-        connections = check_connections(cluster, health, is_source=is_source, cancel=cancel)
+        connections = current_traces(cluster, health, is_source=is_source, cancel=cancel).connections
         health = with_connections(cluster, health, connections)
         checks = [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
         if connections.not_checked and not connections.is_error:
@@ -179,10 +180,7 @@ def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> 
 
 
 def _most_serious_message(cluster: Cluster, node: str) -> list[Finding]:
-    try:
-        messages = node_messages(cluster, node)
-    except KoError:
-        return []  # this is only a note, and the logs may not be readable or saved
+    messages = read_or((), node_messages, cluster, node)  # the logs may not be readable or saved
     message = next((message for message in messages if message.weight != "info"), None)
     if message is None:
         return []
@@ -199,7 +197,10 @@ def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) ->
         return []
     return [
         make_finding(
-            "interface.errors", "" if leftovers else "ok", about=node, interfaces=_examples(leftovers)
+            "interface.errors",
+            "" if leftovers else "ok",
+            about=node,
+            interfaces=abbreviate(leftovers, MAX_EXAMPLES, "; "),
         )
     ]
 
@@ -218,8 +219,3 @@ def _pod_of(interface: Row) -> str:
     """Return NAMESPACE/POD of an interface; "" if it does not belong to a pod."""
     ids = interface["external_ids"] or {}
     return f"{ids.get('pod_namespace', '')}/{ids['pod_name']}" if ids.get("pod_name") else ""
-
-
-def _examples(texts: Sequence[str]) -> str:
-    omitted = len(texts) - MAX_EXAMPLES
-    return "; ".join(texts[:MAX_EXAMPLES]) + (tr(" and {count} more", count=omitted) if omitted > 0 else "")

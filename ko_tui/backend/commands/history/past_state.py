@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
-from typing import Any, TypeVar
+from typing import Any
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.copied_source import CopiedSource
-from ko_tui.backend.access.source import Cancel, RequestCancelledError
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.database_log.files import NoHistory, log_cache_key
 from ko_tui.backend.model.database_log.log import read_database_logs
-from ko_tui.backend.model.database_log.times import cluster_time, parse_time
+from ko_tui.backend.model.database_log.times import parse_time
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
@@ -24,10 +25,8 @@ _END_OF_SECOND = (
     0.999  # times are shown in whole seconds, so a typed time includes the changes within its second
 )
 
-ClusterT = TypeVar("ClusterT", bound=Cluster)
 
-
-def cluster_at(cluster: ClusterT, at: str, *, cancel: Cancel | None = None) -> ClusterT:
+def cluster_at(cluster: Cluster, at: str, *, cancel: Cancel | None = None) -> Cluster:
     """Return the cluster as it was at a time (see ``parse_time``), or just after the change ``#NUMBER``.
 
     Only the OVN databases are those of that time. The caller closes the result. Raises UsageError and NoHistory.
@@ -40,7 +39,7 @@ def cluster_at(cluster: ClusterT, at: str, *, cancel: Cancel | None = None) -> C
         time = north.transactions[north_count - 1].time
         south_count = southbound_count_after(north, south, north_count)
     else:
-        time = _parse_past_time(at, cluster_time(cluster))
+        time = _parse_past_time(at, cluster_now(cluster))
         north_count = north.count_until(time)
         south_count = south.count_until(time)
     if time < (known_from := both_known_from(north, south, time)):
@@ -61,18 +60,12 @@ def cluster_at(cluster: ClusterT, at: str, *, cancel: Cancel | None = None) -> C
     return past
 
 
-def cluster_with_databases(cluster: ClusterT, databases: dict[str, Database], taken_at: str = "") -> ClusterT:
+def cluster_with_databases(cluster: Cluster, databases: dict[str, Database], taken_at: str = "") -> Cluster:
     """Return a saved cluster with other OVN databases and the current Kubernetes objects. The caller closes it."""
     source: Any = CopiedSource(cluster.source, databases, {}, taken_at)
-    copy = type(cluster)(source, cluster.options)
+    copy = Cluster(source, cluster.options)
     copy.inventory = cluster.inventory  # type: ignore[method-assign]  # listed once, and only if it is needed
     return copy
-
-
-def stop_if_cancelled(cancel: Cancel | None) -> None:
-    """Raise RequestCancelledError if ``cancel`` is set. A partial history would give a wrong result."""
-    if cancel is not None and cancel.cancelled:
-        raise RequestCancelledError(tr("Stopped."))
 
 
 def both_known_from(north: History, south: History, time: float) -> float:

@@ -22,7 +22,7 @@ from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.subnets.counters import check_free
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.addresses import in_networks, parse_networks, split_addresses
+from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_networks, split_addresses
 
 _UNUSABLE_SUBNET = ("not found logical switch", "NoSubnet", "NoAvailableAddress")
 _POINT_TO_POINT = 2  # a network with at most this many addresses has no network and broadcast address
@@ -46,15 +46,6 @@ class _Holder(NamedTuple):
     @property
     def name(self) -> str:
         return self.pod or f"{self.item.kind} {self.item.name}"
-
-
-def is_address(text: str) -> bool:
-    """Return whether a text is one IP address."""
-    try:
-        ip_address(text)
-    except ValueError:
-        return False
-    return True
 
 
 def subnet_obstacles(
@@ -83,14 +74,14 @@ def subnet_obstacles(
 
 def _has_no_addresses(subnet: Subnet) -> bool:
     """Return whether a subnet that the controller has accepted has no address of one of its families to give."""
-    versions = [network.version for network in parse_networks(subnet.cidr_block)]
+    versions = [network.version for network in parse_networks(subnet.spec.cidr_block)]
     is_counted = bool(subnet.conditions)
     return is_counted and any(subnet.available_ips(version) == 0 for version in versions)
 
 
 def missing_parents(cluster: Cluster, subnet: Subnet) -> Iterator[tuple[str, str]]:
     """Yield the kind and the name of a subnet's Vpc and Vlan, if they do not exist. Raises ClusterError."""
-    for kind, name in (("Vpc", subnet.vpc), ("Vlan", subnet.vlan)):
+    for kind, name in (("Vpc", subnet.vpc), ("Vlan", subnet.spec.vlan)):
         if name and all(
             item.name != name for item in cluster.source.list(KUBE_OVN_KINDS[kind].resource).items
         ):
@@ -101,10 +92,10 @@ def address_obstacles(
     cluster: Cluster, pod: Pod, subnets: Sequence[Subnet], addresses: str, annotation: str
 ) -> Iterator[Obstacle]:
     """Yield why the fixed addresses in an annotation cannot be assigned. Raises ClusterError."""
-    for address in filter(is_address, split_addresses(addresses)):
-        subnet = next((subnet for subnet in subnets if in_networks(address, subnet.cidr_block)), None)
+    for address in filter(is_plain_address, split_addresses(addresses)):
+        subnet = next((subnet for subnet in subnets if in_networks(address, subnet.spec.cidr_block)), None)
         if subnet is None:
-            networks = join(", ", (f"{subnet.name} ({subnet.cidr_block})" for subnet in subnets))
+            networks = join(", ", (f"{subnet.name} ({subnet.spec.cidr_block})" for subnet in subnets))
             finding = make_finding("pod.range", name=address, subnets=networks, annotation=annotation)
             yield Obstacle(finding, ("AddressOutOfRange", "NoAvailableAddress", "not in cidr"))
         elif _is_network_or_broadcast(address, subnet):
@@ -119,7 +110,7 @@ def address_obstacles(
 def _is_network_or_broadcast(address: str, subnet: Subnet) -> bool:
     return any(
         ip_address(address) in (network.network_address, network.broadcast_address)
-        for network in parse_networks(subnet.cidr_block)
+        for network in parse_networks(subnet.spec.cidr_block)
         if network.num_addresses > _POINT_TO_POINT
     )
 
@@ -157,8 +148,8 @@ def _pool_entries(pool: str) -> list[str]:
 
 
 def _why_unusable(entry: str, subnets: Sequence[Subnet], holders: dict[str, _Holder]) -> str:
-    for address in filter(is_address, split_addresses(entry)):
-        if not any(in_networks(address, subnet.cidr_block) for subnet in subnets):
+    for address in filter(is_plain_address, split_addresses(entry)):
+        if not any(in_networks(address, subnet.spec.cidr_block) for subnet in subnets):
             return tr("{address} is outside the subnet", address=address)
         if holder := holders.get(str(ip_address(address))):
             return tr("{address} is assigned to {owner}", address=address, owner=holder.name)

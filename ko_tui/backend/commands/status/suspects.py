@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Sequence
-from contextlib import suppress
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS
+from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import NODES
 from ko_tui.backend.commands.status.model import Health
-from ko_tui.backend.commands.status.nodes import list_nodes
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.nodes import CHASSIS_AGE
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.chassis import read_chassis
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.nodes.logs import NodeLogs
-from ko_tui.errors import KoError
 
 
 def node_versions(cluster: Cluster) -> dict[str, Hashable]:
@@ -25,7 +25,10 @@ def node_versions(cluster: Cluster) -> dict[str, Hashable]:
     pods: dict[str, list[Pod]] = {}
     for pod in _node_pods(cluster, *OVS_LABELS):
         pods.setdefault(pod.node, []).append(pod)
-    return {node.name: (node.is_ready, pod_versions(pods.get(node.name, ()))) for node in list_nodes(cluster)}
+    return {
+        node.name: (node.is_ready, pod_versions(pods.get(node.name, ())))
+        for node in map(Node, cluster.objects(NODES))
+    }
 
 
 def pod_versions(pods: Iterable[Pod]) -> Hashable:
@@ -53,7 +56,7 @@ def suspect_nodes(cluster: Cluster, problems: Sequence[Problem]) -> list[str]:
             if not isinstance(problem.subject, PlaneSubject | NodeLogs)
             for node in problem.nodes
         ),
-        *(node.name for node in list_nodes(cluster) if node.name not in served),
+        *(node.name for node in map(Node, cluster.objects(NODES)) if node.name not in served),
         *sorted(pod.node for pod in _node_pods(cluster, CNI) if not pod.is_ready),
         *(problem.node for problem in problems if isinstance(problem, PodWaits) and problem.cause),
     ]
@@ -71,6 +74,5 @@ def faulty_nodes(health: Health) -> set[str]:
 
 
 def _node_pods(cluster: Cluster, *apps: str) -> list[Pod]:
-    with suppress(KoError):  # the query of each node reports this
-        return [Pod(pod) for pod in cluster.app_pods(*apps, max_age=2.0)]
-    return []
+    # The query of each node reports a failure.
+    return [Pod(pod) for pod in read_or((), cluster.app_pods, *apps, max_age=2.0)]

@@ -9,13 +9,14 @@ from typing import NamedTuple, assert_never
 import msgspec
 from msgspec import Struct
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints
+from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
 from ko_tui.backend.access.cluster.label_selectors import selector_matches
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.model.unread import UnreadError
@@ -195,12 +196,9 @@ def _select_namespaces(model: Model, namespace_selector: bytes) -> frozenset[str
     )
 
 
+@derived
 def pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
     """Return the NICs of a pod that have a logical port and an address."""
-    return model.shared(_pod_nics, key)
-
-
-def _pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
     pod = model.object(Pod, key)
     return ovn_nics(pod) if pod else ()
 
@@ -218,7 +216,7 @@ def port_numbers(pods: Iterable[KubeObject]) -> dict[str, list[int]]:
 
 def ovn_nics(pod: Pod) -> list[Endpoint]:
     """Return the NICs of a pod that have a logical port and an address."""
-    return [nic for nic in pod_endpoints(pod.raw) if nic.lsp and nic.ips and not pod.host_network]
+    return [nic for nic in nics_of_pod(pod) if nic.lsp and nic.ips and not pod.host_network]
 
 
 def pod_addresses(pod: Pod, providers: Container[str] | None = None) -> list[str]:

@@ -5,7 +5,7 @@ Source: Kube-OVN 1.14 to 1.16, handleAddNode in pkg/controller/node.go, which al
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import has_port
 from ko_tui.backend.access.kinds.nodes import Node
@@ -24,7 +24,6 @@ from ko_tui.ovn.addresses import AddressRanges, packed
 
 class NodeInSubnet(ObjectProblem, frozen=True):
     key = "address.node"
-    is_shared = True
     title = N_("The address of node {name} is inside Subnet {subnet}")
     many = N_("The addresses of {count} nodes are inside a subnet")
     evidence = "{address}, {subnet} ({cidr})"
@@ -35,7 +34,7 @@ class NodeInSubnet(ObjectProblem, frozen=True):
     cidr: str
 
     @property
-    def held(self) -> Collection[str]:
+    def related(self) -> Iterable[str]:
         return (self.subject.name,)
 
     def explains(self, other: Problem) -> bool:
@@ -45,7 +44,7 @@ class NodeInSubnet(ObjectProblem, frozen=True):
 _NODE_ADDRESSES = Index("Node", lambda node: [(None, (node.name, address)) for address in node.internal_ips])
 _OVERLAYS = Index(
     "Subnet",
-    lambda subnet: [(subnet.vpc, subnet.name)] if not subnet.vlan and has_port(subnet.provider) else (),
+    lambda subnet: [(subnet.vpc, subnet.name)] if not subnet.spec.vlan and has_port(subnet.provider) else (),
 )
 
 
@@ -78,7 +77,7 @@ def held_back_by(model: Model, subnet: Subnet) -> frozenset[str]:
 
 
 def _held_nodes(model: Model, subnet: Subnet) -> Iterator[str]:
-    if subnet.vlan or subnet.vpc not in ("", model.flags.cluster_router):
+    if subnet.spec.vlan or subnet.vpc not in ("", model.flags.cluster_router):
         return
     networks = AddressRanges(subnet.cidrs)
     for node in model.objects(Node):

@@ -10,7 +10,7 @@ from ko_tui.backend.access.kinds.base import AddressHolder, ObjectT
 from ko_tui.backend.access.kinds.ips import IPPool
 from ko_tui.backend.access.kinds.registry import kinds_of
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.model.listing import list_objects
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.topology_rows import of_family
 from ko_tui.i18n import tr
@@ -19,7 +19,7 @@ from ko_tui.ovn.addresses import AddressRanges, in_networks, in_ranges, split_ad
 
 def objects_of(cluster: Cluster, kind: type[ObjectT]) -> Sequence[ObjectT]:
     """Return the objects of a kind; none if they cannot be listed. Raises UndecodableError."""
-    return [kind(item) for item in list_objects(cluster, kind.kind, []) or ()]
+    return [kind(item) for item in read_or((), cluster.objects, kind.resource)]
 
 
 def holders_in(cluster: Cluster, subnet: Subnet) -> Iterator[AddressHolder]:
@@ -46,7 +46,7 @@ def allocate(
     for field in requests:
         _check_available(field, subnet, holders)
     pools = [pool for pool in objects_of(cluster, IPPool) if pool.spec.subnet == subnet.name]
-    unavailable = [*holders, *reserved, *subnet.excluded_ips, *subnet.gateway.split(",")]
+    unavailable = [*holders, *reserved, *subnet.spec.exclude_ips, *subnet.spec.gateway.split(",")]
     unavailable += [entry for pool in pools for entry in pool.spec.ips]
     addresses = [
         of_family((field.value for field in requests), cidr) or lowest_free_address(cidr, unavailable)
@@ -83,7 +83,7 @@ def check_in_subnet(field: ManifestField, subnet: Subnet) -> None:
                     "{path} is {value}, which is not within {cidr}",
                     path=field.path,
                     value=field.shown,
-                    cidr=subnet.cidr_block,
+                    cidr=subnet.spec.cidr_block,
                 )
             )
 

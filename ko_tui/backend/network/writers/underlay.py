@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.network.writers.northbound import VENDOR_IDS
-from ko_tui.backend.network.writers.reconciliation import Reconciliation, dotted
+from ko_tui.backend.network.writers.reconciliation import Reconciliation
 from ko_tui.backend.network.writers.subnet_gateways import (
     GATEWAY_PRIORITY,
     SUBNET_PRIORITY,
@@ -27,6 +27,7 @@ from ko_tui.backend.network.writers.topology_rows import (
 )
 from ko_tui.ovn.addresses import ip_field
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.row_names import match_name
 
 _U2O_PRIORITY = 29400
 _PHYSICAL_GATEWAY_PRIORITY = 30050
@@ -43,7 +44,7 @@ def put_localnet_port(work: Reconciliation, subnet: Subnet) -> None:
     An existing one gets its tag from the update of the Vlan, which only follows if ``status.subnets`` lacks the Subnet.
     A Vlan keeps listing a Subnet that left it, so a Subnet that returns keeps the tag of the other Vlan.
     """
-    vlan = work.object(Vlan, subnet.vlan)
+    vlan = work.object(Vlan, subnet.spec.vlan)
     if vlan is None:
         return
     options = {"network_name": vlan.spec.provider}
@@ -61,7 +62,7 @@ def put_localnet_port(work: Reconciliation, subnet: Subnet) -> None:
 def put_overlay_sets(work: Reconciliation, vpc: str) -> None:
     """Write the address sets with the CIDRs of a VPC's overlay subnets, which exist since 1.15."""
     if work.release >= (1, 15):
-        cidrs = [cidr for subnet in work.subnets_of(vpc) if not subnet.vlan for cidr in subnet.cidrs]
+        cidrs = [cidr for subnet in work.subnets_of(vpc) if not subnet.spec.vlan for cidr in subnet.cidrs]
         _put_sets(work, f"{vpc}.u2o_overlay_cidrs", cidrs, {"isU2OOverlayCIDRs": "true", "vpc": vpc})
 
 
@@ -69,7 +70,9 @@ def _put_sets(work: Reconciliation, prefix: str, addresses: Iterable[str], ids: 
     """Write an address set for each IP family."""
     addresses = list(addresses)
     for ip in _FAMILIES:
-        row = work.draft.ensure("Address_Set", dotted(f"{prefix}.{ip}"), external_ids={**VENDOR_IDS, **ids})
+        row = work.draft.ensure(
+            "Address_Set", match_name(f"{prefix}.{ip}"), external_ids={**VENDOR_IDS, **ids}
+        )
         row["addresses"] = tuple(address for address in addresses if ip_field(address) == ip)
 
 
@@ -99,13 +102,13 @@ def _u2o_policies(
     work: Reconciliation, subnet: Subnet, cidr: str
 ) -> Iterator[tuple[RouterPolicy, Mapping[str, str]]]:
     ip = ip_field(cidr)
-    gateway = (of_family(subnet.gateway.split(","), cidr),)
+    gateway = (of_family(subnet.spec.gateway.split(","), cidr),)
     source = f"{ip}.src == {cidr}"
     destination = f"{ip}.dst == {cidr}"
-    nodes = dotted(f"{subnet.name}.u2o_exclude_ip.{ip}")
+    nodes = match_name(f"{subnet.name}.u2o_exclude_ip.{ip}")
     to_nodes = RouterPolicy(SUBNET_PRIORITY, f"{ip}.dst == ${nodes} && {source}", "reroute", gateway)
     if routes_overlay_only(subnet):
-        overlay = dotted(f"{subnet.vpc}.u2o_overlay_cidrs.{ip}")
+        overlay = match_name(f"{subnet.vpc}.u2o_overlay_cidrs.{ip}")
         yield RouterPolicy(_U2O_PRIORITY, f"{ip}.src == ${overlay} && {destination}"), _OVERLAY_ONLY_IDS
         yield to_nodes, _OVERLAY_ONLY_IDS
         yield RouterPolicy(_SAME_SUBNET_PRIORITY, f"{source} && {destination}"), _OVERLAY_ONLY_IDS
@@ -122,14 +125,16 @@ def remove_u2o_policies(work: Reconciliation, subnet: Subnet, router: Row) -> No
     if rows := policies_of(work.draft, router, {"subnet": subnet.name, **U2O_IDS}):
         remove_policies(work.draft, router, rows)
         for ip in _FAMILIES:
-            work.draft.delete(work.draft.named("Address_Set", dotted(f"{subnet.name}.u2o_exclude_ip.{ip}")))
+            work.draft.delete(
+                work.draft.named("Address_Set", match_name(f"{subnet.name}.u2o_exclude_ip.{ip}"))
+            )
 
 
 def put_service_policies(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     """Send the traffic for Services to each pod's node, if a U2O Subnet has no load balancers. Otherwise undo that."""
     group_ids = {"lr": subnet.vpc, "ls": subnet.name, "u2o": "true"}
     has_balancers = work.flags.enable_lb is not False and subnet.spec.enable_lb
-    if has_balancers or not subnet.u2o_interconnection:
+    if has_balancers or not subnet.spec.u2o_interconnection:
         remove_policies(
             work.draft, router, policies_of(work.draft, router, {"subnet": subnet.name, **_SERVICE_IDS})
         )

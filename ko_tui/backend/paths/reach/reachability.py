@@ -15,10 +15,10 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.backend.model.budget import MAX_POD_EXECS
 from ko_tui.backend.model.checks import check_subjects
-from ko_tui.backend.model.listing import list_in_parallel
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.nodes import OPEN_VSWITCH
+from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.subject import Nic, needs_port
@@ -164,7 +164,7 @@ class Reachability:
         sources = [source for source in sources if source.kind != "node" or self.nodes.allows(source.node)]
         # Before the traces, which then reuse the memory of the comparison.
         drift = read_policy_differences(self._cluster) if self._names_rules else None
-        ends = [*sources, destination, *self._backends(destination)] if len(sources) <= MAX_POD_EXECS else []
+        ends = [*sources, destination, *self.backends(destination)] if len(sources) <= MAX_POD_EXECS else []
         if self._names_rules:
             self.nodes.enter([destination])
             self.nodes.enter(ends)
@@ -213,7 +213,8 @@ class Reachability:
         )
         return checked if checked.issuperset(receivers) else frozenset()
 
-    def _backends(self, destination: Endpoint) -> list[Endpoint]:
+    def backends(self, destination: Endpoint) -> list[Endpoint]:
+        """Return the pods of a Service in which commands can run: none in a saved cluster."""
         keys = backend_pods(self._cluster, destination).values() if self._cluster.live else ()
         return [self.endpoints[key] for key in keys if key in self.endpoints]
 

@@ -17,6 +17,7 @@ from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
 from ko_tui.backend.network.subnets.rows.keys import (
@@ -158,12 +159,9 @@ class ExpectedRows(NamedTuple):
     is_complete: bool = True
 
 
+@derived
 def expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
     """Return the rows that an object should have; None if it is absent, in deletion or not ready."""
-    return model.shared(_expected_rows, kind, key)
-
-
-def _expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
     item = stable_object(model, KINDS[kind], key)
     if item is None or item.metadata.deletion_timestamp:
         return None
@@ -210,7 +208,7 @@ def _router_name(work: Expectation, item: TypedObject) -> str:
 
 def _is_accepted(work: Expectation, subnet: Subnet) -> bool:
     has_failed = any(condition.status == "False" for condition in subnet.conditions)
-    has_vlan = not subnet.vlan or work.object(Vlan, subnet.vlan) is not None
+    has_vlan = not subnet.spec.vlan or work.object(Vlan, subnet.spec.vlan) is not None
     return is_ovn_subnet(subnet) and has_vlan and not has_failed
 
 
@@ -226,7 +224,7 @@ def _put_vpc(work: Expectation, vpc: Vpc, router: Row) -> None:
 
 def _put_subnet(work: Expectation, item: Subnet, router: Row) -> None:
     subnet = Subnet(msgspec.structs.replace(item.raw, spec={**item.raw.spec, "vpc": router["name"]}))
-    if not subnet.gateway:
+    if not subnet.spec.gateway:
         work.draft.ensure(SWITCH, subnet.name)
         raise InvalidFieldError("the controller has not completed the spec")
     put_switch(work, subnet)

@@ -1,0 +1,37 @@
+"""Every type of subject. ``status`` checks them all."""
+
+from __future__ import annotations
+
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.row_subjects import RowBatch
+from ko_tui.backend.network.control_plane.subject import (
+    Central,
+    Components,
+    NorthboundRows,
+    Northd,
+    RaftCluster,
+    Tables,
+)
+from ko_tui.backend.network.control_plane.unreached import Kubelets
+from ko_tui.backend.network.nodes.logs import NodeLogs
+from ko_tui.backend.network.nodes.registration import ChassisHost
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.object_checks import AUDITS, TOPOLOGY
+from ko_tui.backend.network.ports.subject import Nic, Port
+from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints  # noqa: F401
+
+CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets, RowBatch)
+
+
+ALL_SUBJECTS: tuple[type[Subject], ...] = (
+    *CONTROL_PLANE,
+    NodeLogs,
+    NodeSubject,
+    ChassisHost,
+    Nic,
+    Port,
+    ObjectSubject,
+    *TOPOLOGY,
+    *AUDITS,
+)
