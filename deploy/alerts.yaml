@@ -17,6 +17,13 @@ groups:
     annotations:
       summary: The health of Kube-OVN is unknown
       description: Run ko-tui status to see what cannot be read.
+  - alert: KubeOvnPartNotChecked
+    expr: ko_tui_not_checked > 0
+    for: 1h
+    labels:
+      severity: info
+    annotations:
+      summary: 'Not checked by ko-tui status: {{ $labels.part }}'
   - alert: KubeOvnCheckNotRunning
     expr: absent(ko_tui_last_run_timestamp_seconds) or time() - ko_tui_last_run_timestamp_seconds > 900
     for: 10m

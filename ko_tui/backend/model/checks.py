@@ -26,6 +26,8 @@ CONFIRMED_SECONDS = 30.0  # for which a difference that has lasted needs no seco
 SNAPSHOT_SECONDS = 10.0  # a subject that is younger may be missing in a part of a snapshot
 MAX_KEPT_NODES = 12  # whose earlier results one confirmation reads again
 
+_Outcomes = dict[Hashable, bool | UnreadError]
+
 
 class CheckResult(Struct, dict=True):
     """What the checks of some subjects have found. Callers must not change it.
@@ -253,10 +255,29 @@ def _confirm(model: Model, suspects: Sequence[Problem]) -> None:
     cache = model.cluster.cache
     earlier: Mapping[Hashable, float] = cache.get(_confirm, dict, max_age=inf).value
     confirmed = {identity: time for identity, time in earlier.items() if now() - time < CONFIRMED_SECONDS}
-    outcomes: dict[Hashable, bool | UnreadError] = {
-        problem.identity: problem.identity in confirmed for problem in suspects
-    }
+    outcomes: _Outcomes = {problem.identity: problem.identity in confirmed for problem in suspects}
+    new = [problem for problem in suspects if problem.identity not in confirmed]
+    awaited = []
+    for problem in new:
+        if _is_slow(problem) and model.reading.is_repeated:
+            outcomes[problem.identity] = model.reading.has_lasted(problem, problem.delay + model.rows_age)
+        elif _is_slow(problem) and problem.severity is Severity.INFO:  # a note is not worth the wait
+            outcomes[problem.identity] = True
+        else:
+            awaited.append(problem)
+    outcomes |= _await(model, awaited)
+    alarms = [problem for problem in new if outcomes[problem.identity] is True]
+    if alarms and model.reading.is_repeated and model.cluster.source.reopen_silent_watches():
+        outcomes |= _await(model, alarms)
+    model.settled.update(outcomes)
+    cache.put(
+        _confirm, confirmed | {identity: now() for identity, lasts in outcomes.items() if lasts is True}
+    )
 
+
+def _await(model: Model, suspects: Sequence[Problem]) -> _Outcomes:
+    """Wait, and return whether each suspect is still there on new models, or why that is unknown."""
+    outcomes: _Outcomes = {}
     models = [model]
 
     def is_idle(problems: Sequence[Problem]) -> bool:
@@ -275,29 +296,10 @@ def _confirm(model: Model, suspects: Sequence[Problem]) -> None:
         )
         return again.problems
 
-    new = []
-    for problem in (problem for problem in suspects if problem.identity not in confirmed):
-        if _is_slow(problem) and model.reading.is_repeated:
-            outcomes[problem.identity] = model.reading.has_lasted(problem, problem.delay + model.rows_age)
-        elif _is_slow(problem) and problem.severity is Severity.INFO:  # a note is not worth the wait
-            outcomes[problem.identity] = True
-        else:
-            new.append(problem)
-    if new:
-        outcomes.update(
-            (problem.identity, True) for problem in lasting(new, read_again, current_cancel(), is_idle)
-        )
-    alarms = [item for item in suspects if outcomes[item.identity] is True and item.identity not in confirmed]
-    if alarms and model.reading.is_repeated and model.cluster.source.reopen_silent_watches():
-        outcomes.update(
-            (item.identity, True) for item in lasting(alarms, read_again, current_cancel(), is_idle)
-        )
+    confirmed = lasting(suspects, read_again, current_cancel(), is_idle) if suspects else ()
     for fresh in models[1:]:
         fresh.close()
-    model.settled.update(outcomes)
-    cache.put(
-        _confirm, confirmed | {identity: now() for identity, lasts in outcomes.items() if lasts is True}
-    )
+    return outcomes | {problem.identity: True for problem in confirmed}
 
 
 def _read_again(fresh: Model, problems: Sequence[Problem]) -> CheckResult:

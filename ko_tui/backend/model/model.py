@@ -466,21 +466,17 @@ class Model:
 
     def _update_northbound(self) -> dict[str, list[Change]]:
         """Return the changes by table. Start again if they are not known, or the controller has other settings."""
+        settings = self.flags, self.image_release
+        del self.flags, self.image_release
+        if settings != (self.flags, self.image_release):
+            self.close()
         old = self._northbound
         if old is None:
             return {}
         new = self._northbound = self._read_northbound(
             STRICT_AGE if self.cluster.options.mode == STRICT else ROWS_AGE
         )
-        settings = self.flags, self.image_release
-        del self.flags, self.image_release
-        is_same_controller = settings == (self.flags, self.image_release)
-        if (
-            is_same_controller
-            and isinstance(old, Database)
-            and isinstance(new, Database)
-            and old.version == new.version
-        ):
+        if isinstance(old, Database) and isinstance(new, Database) and old.version == new.version:
             return {table: row_changes(old.table(table), new.table(table)) for table in new.tables}
         self.close()
         return {}

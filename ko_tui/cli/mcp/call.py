@@ -7,8 +7,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ko_tui.backend.access.progress import tracking
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, check_query, to_json
+from ko_tui.backend.model.finding import quiet
 from ko_tui.cli.cluster import noting_gaps
 from ko_tui.cli.crash import report_crash
 from ko_tui.cli.mcp.option_hints import adapt_hints, option_equivalents
@@ -79,7 +81,7 @@ def _run(query: Query[Result], session: SharedSession, cancel: Cancel, recorder:
     try:
         check_query(query, options)
         if query.uses_cluster(options):
-            with session.for_call(cancel) as cluster, noting_gaps(cluster, recorder):
+            with session.for_call(cancel) as cluster, noting_gaps(cluster, recorder), tracking(cancel, quiet):
                 result = query.run(cluster, cancel, recorder)
         else:
             result = query.execute_offline(options, cancel, recorder)

@@ -10,11 +10,12 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.model import TUNNELS
 from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.findings import MAX_NAMES
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, padded, section, spaced
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, section, spaced
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import connection_lines, connection_summary
 from ko_tui.render.status.databases import database_table, leader_table
@@ -129,6 +130,8 @@ def _notes(health: Health) -> Iterator[str]:
             tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
         )
         yield join(". ", (title, note.evidence))
+    if names := [problem.label for problem in health.empty_services]:
+        yield tr("Services without endpoints: {names}", names=named(names, MAX_NAMES))
 
 
 def _health_sign(is_healthy: bool) -> Piece:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.commands.status.consequences import UNREACHABLE, connection_findings
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
+from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.paths.reach.failures import MAX_NAMED
 from ko_tui.i18n import tr
 from ko_tui.render.connectivity import failure_sentences, paths_summary
@@ -132,6 +133,7 @@ def _status_problems(health: Health) -> Iterator[ListedProblem]:
         yield ListedProblem(Finding(Severity.INFO, "database.stale", health.doubt))
     for note in health.comparison_notes:
         yield ListedProblem(replace(note, severity=Severity.INFO))
+    yield from map(_listed, cluster_findings(health.empty_services, {}, health.namespace))
     if health.skipped:
         title = tr("Some nodes were not queried")
         yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))

@@ -87,7 +87,7 @@ def test_an_undecodable_object_is_unread_until_it_is_corrected(is_narrow: bool) 
         model.object(Subnet, "join")
 
     cluster.edit_object("Subnet", "join", lambda item: item["spec"].update(mtu=1400))
-    model.update(cluster.database)
+    model.update()
     subnet = model.object(Subnet, "join")
     assert subnet is not None
     assert subnet.spec.mtu == 1400

@@ -22,6 +22,7 @@ from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowBatch
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words
 from tests.changed_rows import ChangedCluster
@@ -70,7 +71,8 @@ def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
     session = cluster.session
     key = example.problem.key
-    findings = Status().run(session).findings
+    status = Status().run(session)
+    findings = status.faults if example.problem is NoEndpoints else status.findings
     about = example.about or example.subject
     assert any(finding.key == key and about in finding.facts["objects"] for finding in findings)
     if example.pod:

@@ -229,7 +229,7 @@ def test_reach_reports_a_failed_comparison(
 
 
 def test_cancelled_pods_are_not_called_unreadable(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    def interrupt(*_: object, cancel: Cancel) -> None:
+    def interrupt(_cluster: Cluster, _scope: object, cancel: Cancel) -> None:
         cancel.cancel()
         raise RequestCancelledError("Stopped.")
 

@@ -27,6 +27,7 @@ from ko_tui.backend.network.gateways.pods import NAT_GATEWAY
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.logs import KeepsLogging
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.i18n import N_, english, join, tr
 
 # The parts of the state that other code looks up in Health.unread.
@@ -212,6 +213,11 @@ class Health(Struct, frozen=True):
                 )
             )
         return notes
+
+    @property
+    def empty_services(self) -> list[Problem]:
+        """Most clusters have Services that are scaled to zero, so these are not among the findings."""
+        return [problem for problem in self.checked.problems if isinstance(problem, NoEndpoints)]
 
     @property
     def skipped(self) -> str:

@@ -20,11 +20,13 @@ from ko_tui.backend.network.control_plane.components import Unavailable
 from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.i18n import tr
 
 
 def _problem_findings(health: Health) -> Iterator[Finding]:
-    problems = sorted(health.checked.problems, key=lambda problem: isinstance(problem, Difference))
+    faults = (problem for problem in health.checked.problems if not isinstance(problem, NoEndpoints))
+    problems = sorted(faults, key=lambda problem: isinstance(problem, Difference))
     yield from cluster_findings(problems, health.checked.causes, health.namespace)
 
 

@@ -52,7 +52,8 @@ def check_sources(model: Model, subject: ObjectSubject, subnet: Subnet) -> Itera
         return
     addresses = {address.partition("/")[0] for address in gateway.addresses}
     for monitor in _monitors(model):
-        address, mac = str(monitor["src_ip"]), str(monitor["src_mac"])
+        address = str(monitor["src_ip"])
+        mac = str(monitor["src_mac"])
         backend = binding(model, str(monitor["logical_port"])) if address in addresses else None
         if backend and backend.datapath == peer.datapath and gateway.mac != mac.lower():
             addresses.remove(address)

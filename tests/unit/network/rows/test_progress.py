@@ -8,7 +8,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.source import PODS, ApiUnavailableError, ForbiddenError, Listing, Resource
+from ko_tui.backend.access.source import (
+    PODS,
+    ApiUnavailableError,
+    ForbiddenError,
+    Listing,
+    NotInSnapshotError,
+    Resource,
+)
 from ko_tui.backend.commands.status.model import DRIFT, Health
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import unread_rows
@@ -65,7 +72,8 @@ def test_the_port_of_a_pod_that_is_as_new_as_its_snapshot_is_in_progress() -> No
 
 
 @pytest.mark.parametrize(
-    ("error", "is_unknown"), [(ForbiddenError("no"), False), (ApiUnavailableError("no"), True)]
+    ("error", "is_unknown"),
+    [(NotInSnapshotError("no"), False), (ForbiddenError("no"), True), (ApiUnavailableError("no"), True)],
 )
 def test_pods_that_cannot_be_listed_give_no_finding_and_no_tick(error: KoError, is_unknown: bool) -> None:
     session = ChangedCluster().session
