@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from functools import cached_property, partial
 from itertools import product
 from math import inf
@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
-from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.cluster.question import THIS_QUESTION, fresh_facts
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.registry import KINDS
@@ -292,7 +292,8 @@ class Model:
         self._requested[kind.kind].add(key)
         namespace, _, name = key.rpartition("/")
         try:
-            return kind(self.cluster.source.get(kind.resource, namespace, name)) if name else None
+            with fresh_facts() if self._is_fresh else nullcontext():  # a watch may be behind
+                return kind(self.cluster.source.get(kind.resource, namespace, name)) if name else None
         except NotFoundError:
             return None
         except KoError as error:
@@ -465,21 +466,17 @@ class Model:
 
     def _update_northbound(self) -> dict[str, list[Change]]:
         """Return the changes by table. Start again if they are not known, or the controller has other settings."""
+        settings = self.flags, self.image_release
+        del self.flags, self.image_release
+        if settings != (self.flags, self.image_release):
+            self.close()
         old = self._northbound
         if old is None:
             return {}
         new = self._northbound = self._read_northbound(
             STRICT_AGE if self.cluster.options.mode == STRICT else ROWS_AGE
         )
-        settings = self.flags, self.image_release
-        del self.flags, self.image_release
-        is_same_controller = settings == (self.flags, self.image_release)
-        if (
-            is_same_controller
-            and isinstance(old, Database)
-            and isinstance(new, Database)
-            and old.version == new.version
-        ):
+        if isinstance(old, Database) and isinstance(new, Database) and old.version == new.version:
             return {table: row_changes(old.table(table), new.table(table)) for table in new.tables}
         self.close()
         return {}
