@@ -62,6 +62,11 @@ class UnreadError(ClusterError):
         return self.cause.next_step if self.cause else ""
 
     @property
+    def withholds_verdict(self) -> bool:
+        """Whether a packet whose path needs the fact is unknown: the read has failed, or the cluster refused it."""
+        return self.is_error or isinstance(self.cause, ForbiddenError)
+
+    @property
     def is_not_saved(self) -> bool:
         return isinstance(self.cause, NotInSnapshotError)
 

@@ -39,6 +39,7 @@ class EndpointProblems:
     def own(self, endpoint: Endpoint) -> Sequence[Problem]:
         """Return those of its port, and the rows that change its traffic. With hostNetwork, it has its node's port."""
         problems = [*self._by_name.get(endpoint.key, ()), *self._by_name.get(endpoint.lsp, ())]
+        problems += (item for item in self._by_object.get(("Pod", endpoint.pod_key), ()) if item.brief)
         if endpoint.host_network:
             problems += (item for item in self._by_name.get(f"node//{endpoint.node}", ()) if item.brief)
         return problems

@@ -20,6 +20,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import EcmpSplit, Observations
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
+from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Outcome, Trace
@@ -132,7 +133,8 @@ def raising(error: Exception) -> Any:
     ("error", "notes", "verdict"),
     [
         (NotFoundError("gone"), [], Verdict.DELIVERED),
-        (ForbiddenError("denied"), ["unread"], Verdict.DELIVERED),
+        (PolicyRefusal("strict"), ["unread"], Verdict.DELIVERED),
+        (ForbiddenError("denied"), ["unread"], Verdict.UNKNOWN),
         (ExecTimeoutError("late", begun=False), ["unread"], Verdict.UNKNOWN),
     ],
 )

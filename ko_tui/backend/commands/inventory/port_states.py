@@ -98,12 +98,12 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         """The state of the endpoints on each node where a command has failed, or was not saved."""
         states = {}
         for error in (error for error in self.result.errors if error.node):
-            if self.is_saved:
+            if self.is_saved and not error.withholds_verdict:
                 if error.source == OPEN_VSWITCH:
                     states[error.node] = _state("network.unrecorded")
             elif error.source != INSIDE_PODS:
                 states[error.node] = replace(_state("network.node_unread"), evidence=error.reason)
-            elif error.is_error:
+            elif error.withholds_verdict:
                 states[error.node] = replace(_state("network.inside_unread"), evidence=error.reason)
         return states
 

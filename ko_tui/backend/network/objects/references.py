@@ -52,6 +52,10 @@ class BrokenReference(ObjectProblem, frozen=True):
         return facts | {"fix": tr(_ADVICE.get((self.subject.kind, self.target), usual), **facts)}
 
 
+class BrokenPodReference(BrokenReference, frozen=True):
+    brief = N_("{target} {refers_to} does not exist")
+
+
 @Outlier.search
 def _with_missing_targets(model: Model) -> Iterator[Outlier]:
     for kind in (kind for kind in KINDS.values() if kind.references):
@@ -70,4 +74,5 @@ def check_references(model: Model, subject: ObjectSubject, item: TypedObject) ->
         return
     if (not isinstance(item, Pod) or needs_network(item)) and (link := broken_link(model, item)):
         field = link.field if link.reference.is_annotation else f"spec.{link.field}"
-        yield BrokenReference(subject, field, link.kind, link.name, tr(link.reference.effect))
+        variant = BrokenPodReference if subject.kind == "Pod" else BrokenReference
+        yield variant(subject, field, link.kind, link.name, tr(link.reference.effect))

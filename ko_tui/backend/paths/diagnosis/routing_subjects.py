@@ -18,7 +18,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import Routing
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from ko_tui.backend.paths.diagnosis.service_rules import has_unused_endpoints
+from ko_tui.backend.paths.diagnosis.service_rules import has_other_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.i18n import join, tr
@@ -77,7 +77,7 @@ def _routing(trace: TracedPacket, decision: Diagnosis) -> Routing:
 def _suspects(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[ObjectRef]:
     target = trace.destination
     has_failed = routing.is_lost or (routing.misses_balancer and model.flags.enable_lb is not False)
-    if trace.is_service_request and (has_failed or has_unused_endpoints(trace, model)):
+    if trace.is_service_request and (has_failed or has_other_endpoints(trace, model)):
         yield ObjectRef("Service", target.name, namespace=target.namespace)
     is_detour = routing.leaves and target.kind in WORKLOAD_KINDS and not target.host_network
     if has_failed or is_detour:

@@ -143,7 +143,9 @@ def decide(
     findings = list(_apply_rules(rules or RULES, trace, model, errors))
     if findings[-1].verdict not in (Verdict.DROPPED, Verdict.PARTLY) and findings[-1].key != TO_ITSELF:
         errors += trace.checked[model].errors if model in trace.checked else ()
-        failed = next((error for error in errors if error.is_error or error.source == BINDINGS), None)
+        failed = next(
+            (error for error in errors if error.withholds_verdict or error.source == BINDINGS), None
+        )
         if failed and findings[-1].verdict is not Verdict.UNKNOWN:
             findings[-1] = _unread_path(failed)
         elif findings[-1].verdict is not Verdict.UNKNOWN:

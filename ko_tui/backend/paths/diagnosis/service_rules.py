@@ -134,15 +134,14 @@ def without_endpoints(trace: TracedPacket, model: Model) -> Finding | None:
     return no_endpoint_finding(service)
 
 
-def has_unused_endpoints(trace: TracedPacket, model: Model) -> bool:
-    """Return whether a Service has more ready endpoints than the load balancer on the path has backends."""
+def has_other_endpoints(trace: TracedPacket, model: Model) -> bool:
+    """Return whether a Service has more or fewer ready endpoints than the load balancer on the path has backends."""
     backends = load_balancer_backends(trace.flows.trace)
     port = _served_port(trace)
     if not backends or port is None:
         return False
-    return len(ready_endpoints(model.cluster, trace.destination, port.name, trace.packet.family)) > len(
-        backends
-    )
+    ready = ready_endpoints(model.cluster, trace.destination, port.name, trace.packet.family)
+    return len(ready) != len(backends)
 
 
 def no_endpoint_finding(service: Endpoint) -> Finding:

@@ -79,7 +79,7 @@ def gateway_finding(
         if result.problems
         else None
     )
-    if finding is None and (failed := [error for error in result.errors if error.is_error]):
+    if finding is None and (failed := [error for error in result.errors if error.withholds_verdict]):
         raise failed[0]
     return finding
 
@@ -128,7 +128,7 @@ def _nic_of(name: str, model: Model) -> Endpoint | None:
     try:
         return nic_of_port(model, name)
     except UnreadError as error:
-        if error.is_error:
+        if error.withholds_verdict:
             raise
         return None
 

@@ -202,7 +202,7 @@ def _conditions(model: Model, endpoints: Sequence[Endpoint]) -> dict[str, Hashab
     problems = [*result.problems, *result.expected, *result.passing]
     problems = [problem for problem in problems if problem.verdict is not None]
     nodes = {node for problem in problems if len(problem.nodes) > 1 for node in problem.nodes}
-    nodes.update(error.node for error in result.errors if error.is_error and error.node)
+    nodes.update(error.node for error in result.errors if error.withholds_verdict and error.node)
     special = {*(problem.subject for problem in problems), *map(NodeSubject.named, nodes)}
     if not special:
         return {}
