@@ -21,6 +21,7 @@ from ko_tui.backend.commands.what_if.own_flows import (
 )
 from ko_tui.backend.commands.what_if.plan import ChangePlan, plan_change
 from ko_tui.backend.commands.what_if.switch_lb_rules import rule_services
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.state.controller import controller_release
 from ko_tui.backend.model.state.northd import northd_version
@@ -105,13 +106,13 @@ def try_change(
         notes = list(_release_notes(cluster, release_of(old_databases["sb"])))
         if on_changed is not None:
             on_changed(after.cluster)
-    doubts = disputed_findings(comparison)
+    unknown = [*doubts(cluster), *disputed_findings(comparison)]
     if copy.cluster_has_stock_ranking:
         states = old_databases, new_databases
-        doubts += stock_ranking_findings(cluster, states, applied.objects, comparison)
+        unknown += stock_ranking_findings(cluster, states, applied.objects, comparison)
     findings = {
         (finding.key, finding.object, finding.title): finding
-        for finding in (*applied.findings, *comparison.findings, *doubts)
+        for finding in (*applied.findings, *comparison.findings, *unknown)
     }
     return replace(
         comparison,
