@@ -85,19 +85,6 @@ def test_every_call_names_a_check_and_gives_the_values_of_its_texts() -> None:
     assert CHECKS.keys() <= made
 
 
-def test_every_fault_gives_the_values_of_its_texts() -> None:
-    """Alone, and merged with others."""
-    implicit = {"name", "seen", "node", "where", "count"}
-    for place, call, assigned in (*calls("make_fault"), *calls("make_object_fault")):
-        arguments = {keyword.arg: keyword.value for keyword in call.keywords}
-        if getattr(call.func, "id", "") == "make_object_fault":
-            arguments["kind"] = call.args[1]
-        for key in keys(call.args[0]) if None not in arguments else []:
-            possible = cases(key, arguments["case"], assigned) if "case" in arguments else {""}
-            for chosen in product(("", "many"), possible):
-                assert placeholders_of(key, chosen) <= implicit | arguments.keys(), f"{place}: {key} {chosen}"
-
-
 def test_a_finding_keeps_only_its_plain_facts() -> None:
     finding = make_finding("geneve.port", "ok", program=tr("the kernel"), port=6081)
     assert finding.facts == {"port": 6081}

@@ -159,6 +159,6 @@ def test_a_load_balancer_without_an_address() -> None:
         "198.51.100.1",
     )
     (of_another_pod,) = pending([line.replace("198.51.100.10", "198.51.100.11") for line in errors])
-    assert not of_another_pod.facts["case"]
+    assert "gateway" not in of_another_pod.facts
     assert not pending(errors, enabled=False)
     assert not pending(errors, changed("lb", "status", loadBalancer={"ingress": [{"ip": "198.51.100.10"}]}))

@@ -29,6 +29,7 @@ from ko_tui.backend.commands.query import Frontend, Query, argument, connection_
 from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.commands.status.connections import TARGET_NAMES, TARGET_PHRASES, PodConnections
+from ko_tui.backend.commands.status.consequences import POD_KEYS
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.model.crashes import (
@@ -266,7 +267,7 @@ def _problem_title(nic: Endpoint, problems: Sequence[Finding]) -> str:
     if not nic.attached and any(problem.key == "connection.gateway" for problem in problems):
         return failure_headline(nic, cause)
     for target, phrase in TARGET_PHRASES.items():
-        if cause.key == f"connection.{target}":
+        if cause.key == POD_KEYS[target]:
             return headline(
                 nic, tr("{pod} has a problem reaching {name}", pod=nic.key, name=tr(phrase)), cause
             )

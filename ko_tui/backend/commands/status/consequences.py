@@ -34,6 +34,8 @@ UNREACHABLE = "unreachable"
 """The family of these findings. The key ends in the first target that the pods do not reach."""
 MAX_NAMED = 3  # pods in the evidence
 MAX_CAUSES = 5  # findings without a root; the pods with further causes share the last one
+_CLUSTER_KEYS = {"gateway": "unreachable.gateway", "dns": "unreachable.dns", "api": "unreachable.api"}
+POD_KEYS = {"gateway": "connection.gateway", "dns": "connection.dns", "api": "connection.api"}
 _PARTIAL_PHRASES = {**TARGET_PHRASES, "dns": N_("the DNS servers"), "api": N_("the API servers")}
 
 
@@ -141,7 +143,7 @@ def _finding(failures: Sequence[FailedPodConnection], root: Finding | None, outa
     is_outage = not first.is_partial and not outages.isdisjoint(targets)
     partial_case = "partly_many" if len(pods) > 1 else "partly"
     finding = make_finding(
-        f"{UNREACHABLE}.{first.target}",
+        _CLUSTER_KEYS[first.target],
         partial_case if first.is_partial else "",
         "vpc" if first.reason == NO_VPC_DNS else "",
         "outage" if is_outage else "",
@@ -183,7 +185,7 @@ def pod_state(failure: FailedPodConnection) -> Finding | None:
         "route": bool(next_hop),
     }
     return make_finding(
-        f"connection.{failure.target}",
+        POD_KEYS[failure.target],
         next((case for case, applies in cases.items() if applies), ""),
         why=failure.why,
         hop=next_hop,

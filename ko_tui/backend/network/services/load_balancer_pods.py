@@ -50,11 +50,10 @@ class SilentAttachmentGateway(NoExternalAddress, frozen=True):
 @ObjectAudit.check_kinds(Service)
 def check_external_address(model: Model, subject: ObjectSubject, service: Service) -> Iterator[Problem]:
     """Check that such a Service has its address after a minute."""
-    is_served = (
-        service.type == "LoadBalancer" and _PROVIDER in service.annotations and model.flags.enable_lb_svc
-    )
-    is_pending = is_served and not (service.load_balancer_ips or service.metadata.deletion_timestamp)
-    if is_pending and (problem := _overdue(model, subject)):
+    is_served = service.type == "LoadBalancer" and _PROVIDER in service.annotations
+    if not is_served or service.load_balancer_ips or service.metadata.deletion_timestamp:
+        return
+    if model.flags.enable_lb_svc is not False and (problem := _overdue(model, subject)):
         yield problem
 
 

@@ -307,7 +307,8 @@ class ReturnPath(Struct, frozen=True):
     def doubt(self) -> Finding | None:
         """The verdict on the connection if the flows deliver the reply, but whether it arrives is unknown."""
         for part in self.result.parts:
-            if not self.why and part.diagnosis.verdict is Verdict.UNKNOWN:
+            continues = part.continued is not None and part.diagnosis.is_by_flows
+            if not (self.why or continues) and part.diagnosis.verdict is Verdict.UNKNOWN:
                 finding = part.diagnosis.deciding
                 return replace(
                     finding, title=tr("Delivered, but the reply may be lost. {why}", why=finding.title)
