@@ -57,25 +57,24 @@ def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) 
 
 def health(findings: int = 0, active: int = 2) -> Health:
     """Three members; northd is active in the last pod unless said."""
-    found = Health(time.time())
     members = [member(PODS[0], "leader", "self"), member(PODS[1]), member(PODS[2])]
     states = ["standby", "standby", "standby"]
     states[active] = "active"
-    found.plane = ControlPlane(
+    plane = ControlPlane(
         members={"nb": members, "sb": list(members)},
         northd=[NorthdHealth(pod, "node", state, "") for pod, state in zip(PODS, states, strict=True)],
         components=[ComponentHealth("ovs-ovn", "DaemonSet", 3, 2, 3, 0, ("kube-ovn:v1.12.22",))],
         logical_flows=15,
     )
-    found.chassis = [ChassisHealth("kube-ovn-worker", True, "172.18.0.3", 0, "connected", 1434)]
-    found.findings = [
+    chassis = [ChassisHealth("kube-ovn-worker", True, "172.18.0.3", 0, "connected", 1434)]
+    warnings = [
         Finding(
             Severity.WARNING, f"f{n}", f"Something is wrong, number {n}", "seen so", "it may hurt", "mend it"
         )
         for n in range(findings)
     ]
-    found.series = {"logical_flows": (10.0, 20.0, 15.0)}
-    return found
+    series = {"logical_flows": (10.0, 20.0, 15.0)}
+    return Health(time.time(), plane=plane, chassis=chassis, findings=warnings, series=series)
 
 
 def lines(found: Health, width: int) -> list[str]:
