@@ -6,9 +6,9 @@ import shlex
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
 
+from ko_tui.backend.access.cluster.components import COMPONENT_NAMES, COMPONENT_WORKLOADS
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.model.names.syntax import is_name, is_url, kind_of
-from ko_tui.backend.network.control_plane.workloads import COMPONENT_NAMES, COMPONENT_WORKLOADS
 from ko_tui.cli.global_options import (
     COMMON_OPTIONS,
     NAMESPACE_OPTIONS,

@@ -25,6 +25,7 @@ from msgspec.structs import replace
 
 from ko_tui import __version__
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes
+from ko_tui.backend.access.cluster.components import COMPONENT_NAMES
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
@@ -83,7 +84,6 @@ from ko_tui.backend.model.state.daemon_logs import read_daemon_logs
 from ko_tui.backend.model.state.members import describe_unreached
 from ko_tui.backend.model.state.switch_ports import LIST_INTERFACES
 from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
-from ko_tui.backend.network.control_plane.workloads import COMPONENT_NAMES
 from ko_tui.backend.network.gateways.pods import record_gateways
 from ko_tui.backend.network.subnets.manifests import applied_subnets
 from ko_tui.errors import ClusterError, KoError, UsageError

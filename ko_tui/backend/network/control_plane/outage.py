@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.access.cluster.components import OVS, OVS_DPDK
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.central import have_leaders
 from ko_tui.backend.network.control_plane.failed_pods import GATEWAY
-from ko_tui.backend.network.control_plane.workloads import OVS, OVS_DPDK, ComponentHealth
+from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.conditions import NoNetworkPlugin
 from ko_tui.backend.network.nodes.daemons import Disconnected, OvsPodNotReady, Silent

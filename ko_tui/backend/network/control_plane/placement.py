@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import Self
 
+from ko_tui.backend.access.cluster.components import OVS, OVS_DPDK
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS
 from ko_tui.backend.access.kinds.nodes import Node
@@ -21,7 +22,7 @@ from ko_tui.backend.model.state.daemon_placement import placement_obstacles
 from ko_tui.backend.network.control_plane.outage import follows_from_daemon
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.subject import Components
-from ko_tui.backend.network.control_plane.workloads import OVS, OVS_DPDK, all_components, component_pods
+from ko_tui.backend.network.control_plane.workloads import all_components, component_pods
 from ko_tui.i18n import N_, join
 
 _ON_EACH_NODE = {OVS: OVS_LABELS, CNI: (CNI,)}  # with the labels of the pods that do this work

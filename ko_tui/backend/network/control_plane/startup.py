@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Self
 
+from ko_tui.backend.access.cluster.components import OVS
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
@@ -12,7 +13,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, FailedPod, PodFailure, all_failed_pods
 from ko_tui.backend.network.control_plane.outage import ComponentProblem, follows_from_daemon, has_outage
 from ko_tui.backend.network.control_plane.subject import Components
-from ko_tui.backend.network.control_plane.workloads import OVS, PREVIOUS_LOG, component_named
+from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG, component_named
 from ko_tui.i18n import N_, join, tr
 
 MAX_QUOTED = 300  # characters of a log line or an event

@@ -4,20 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import ClassVar, NamedTuple
+from typing import ClassVar
 
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
+from ko_tui.backend.access.cluster.components import ALL_COMPONENTS, SPEAKER, ComponentWorkload
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, node_ips, why_not_running
 from ko_tui.backend.access.kinds.containers import image_tag
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.kinds.registry import WORKLOAD_KINDS
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
-    DAEMONSETS,
-    DEPLOYMENTS,
     PODS,
     STATEFULSETS,
     NotFoundError,
@@ -27,10 +25,9 @@ from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.state.rollout_state import rollout_of
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.i18n import join, tr
 
-OVS = "ovs-ovn"
-OVS_DPDK = "ovs-ovn-dpdk"
 PREVIOUS_LOG = join(" ", ["", "--previous"])  # as finished text, so that it is not quoted in a command
 _ALWAYS_NEEDED = ("ovn-central", "kube-ovn-controller", "kube-ovn-cni")
 
@@ -61,43 +58,19 @@ class ComponentHealth(Struct, frozen=True):
         return list(dict.fromkeys(filter(None, map(image_tag, self.images))))
 
 
-class _Workload(NamedTuple):
-    resource: Resource
-    name: str
-    app: str  # the label of its pods
-    is_required: bool = False
-
-
-_SPEAKER = "kube-ovn-speaker"
 _KINDS = {kind.resource: name for name, kind in WORKLOAD_KINDS.items()}
-_WORKLOADS = (
-    _Workload(DEPLOYMENTS, "ovn-central", CENTRAL, is_required=True),
-    _Workload(DEPLOYMENTS, "kube-ovn-controller", "kube-ovn-controller", is_required=True),
-    _Workload(DEPLOYMENTS, "kube-ovn-monitor", "kube-ovn-monitor"),
-    _Workload(DAEMONSETS, OVS, "ovs", is_required=True),
-    _Workload(DAEMONSETS, OVS_DPDK, "ovs-dpdk"),
-    _Workload(DAEMONSETS, "kube-ovn-cni", "kube-ovn-cni", is_required=True),
-    _Workload(DAEMONSETS, "kube-ovn-pinger", "kube-ovn-pinger"),
-    _Workload(DAEMONSETS, _SPEAKER, _SPEAKER),
-)
-COMPONENT_NAMES = tuple(workload.name for workload in _WORKLOADS)
-COMPONENT_WORKLOADS = {
-    workload.name: f"{'deploy' if workload.resource == DEPLOYMENTS else 'ds'}/{workload.name}"
-    for workload in _WORKLOADS
-}
-"""The workload of each component, as kubectl takes it."""
 
 
 @fact("components")
 def all_components(model: Model) -> Sequence[ComponentHealth]:
     """Return the workloads of Kube-OVN in a fixed order, without optional ones that do not exist."""
-    components: dict[_Workload, ComponentHealth | None] = {}
-    for workload, outcome in map_parallel(_WORKLOADS, partial(_read_component, model.cluster)):
+    components: dict[ComponentWorkload, ComponentHealth | None] = {}
+    for workload, outcome in map_parallel(ALL_COMPONENTS, partial(_read_component, model.cluster)):
         if isinstance(outcome, ComponentHealth):
             components[workload] = outcome
         elif not isinstance(outcome, NotFoundError):
             raise outcome
-    ordered = list(filter(None, map(components.get, _WORKLOADS)))
+    ordered = list(filter(None, map(components.get, ALL_COMPONENTS)))
     # If none of them exists, Kube-OVN is in another namespace.
     return ordered if any(component.kind for component in ordered) else []
 
@@ -118,7 +91,7 @@ def versions_of(components: Iterable[ComponentHealth]) -> list[str]:
     return list(dict.fromkeys(version for component in components for version in component.versions))
 
 
-def _read_component(cluster: Cluster, workload: _Workload) -> ComponentHealth:
+def _read_component(cluster: Cluster, workload: ComponentWorkload) -> ComponentHealth:
     """Raises NotFoundError if the workload is optional, or if its pods belong to a workload with another name."""
     try:
         resource, item = _get_workload(cluster, workload)
@@ -144,15 +117,15 @@ def _read_component(cluster: Cluster, workload: _Workload) -> ComponentHealth:
 
 def component_pods(cluster: Cluster, name: str) -> list[Pod]:
     """Return the pods of a component. Raises KoError."""
-    app = next(workload.app for workload in _WORKLOADS if workload.name == name)
+    app = next(workload.app for workload in ALL_COMPONENTS if workload.name == name)
     pods = cluster.app_pods(app, max_age=2.0)
-    if not pods and name == _SPEAKER:  # the chart kube-ovn-v2 gives it no label "app"
+    if not pods and name == SPEAKER:  # the chart kube-ovn-v2 gives it no label "app"
         selector = f"app.kubernetes.io/name={name}"
         pods = cluster.source.list(PODS, namespace=cluster.namespace, label_selector=selector).items
     return list(map(Pod, pods))
 
 
-def _get_workload(cluster: Cluster, workload: _Workload) -> tuple[Resource, KubeObject]:
+def _get_workload(cluster: Cluster, workload: ComponentWorkload) -> tuple[Resource, KubeObject]:
     """Return the kind and the object of a workload. ovn-central can be a StatefulSet. Raises NotFoundError."""
     namespace = cluster.namespace_of(workload.name)
     try:
