@@ -170,6 +170,11 @@ def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
         return session.told() if hasattr(session, "told") else collect_health(session, cancel=cancel)
 
     monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", ask)
+    # The Pods screen opens first, and its reads must not count.
+    monkeypatch.setattr(
+        "ko_tui.backend.commands.inventory.pod_survey.recent_health",
+        lambda session, _: session.cache.get("pods", lambda: collect_health(session)),
+    )
 
 
 async def at_status(driven: Driven) -> StatusScreen:

@@ -14,6 +14,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, node_ips, why_not_running
 from ko_tui.backend.access.kinds.containers import image_tag
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import WORKLOAD_KINDS
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
     PODS,
@@ -25,7 +26,6 @@ from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.state.rollout_state import rollout_of
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.i18n import join, tr
 
 PREVIOUS_LOG = join(" ", ["", "--previous"])  # as finished text, so that it is not quoted in a command
