@@ -39,6 +39,7 @@ from ko_tui.ovn.explain.southbound_changes import (
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import is_address
 
+SUMMARY_TRANSACTIONS = 1000  # the last ones; a dashboard explains them again after each write
 _MAX_GETS = 5  # for the writers of one kind
 
 
@@ -59,6 +60,8 @@ def changes_since(
     """
     start = parse_time(since, cluster_now(cluster)) if since else 0.0
     log = read_database_log(cluster, "nb", limit=limit, cancel=cancel)
+    if limit and cluster.live and len(log.history.transactions) > SUMMARY_TRANSACTIONS:
+        start = max(start, log.history.transactions[-SUMMARY_TRANSACTIONS].time)
     if start:
         log = replace(log, history=log.history.after(start))
     about = _qualified(cluster, about)
