@@ -169,7 +169,8 @@ def test_pods_that_cannot_be_asked_are_not_called_dead(
         session = opened(running_lab)
         health = collect_health(session)
         session.close()
-    (finding,) = health.findings
+    finding, *others = health.findings
+    assert {other.key for other in others} <= {"database.stale"}  # unless the leader is the one that responds
     severity = Severity.UNKNOWN if status == 3 else Severity.WARNING
     assert finding.key == "node.unreached" and finding.severity is severity
     assert "connection refused" in finding.evidence and "kubectl" in finding.next_step

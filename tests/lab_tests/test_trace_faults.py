@@ -62,6 +62,7 @@ def test_faults_are_told(
         assert fault.hits
     assert isinstance(caught.value, error) or error is interface.ForbiddenError
     assert caught.value.title and caught.value.what and caught.value.next_step
+    session.cache.renew()  # the error of a node is kept for some seconds
     assert trace(session) is Verdict.DELIVERED  # the session is still alive
 
 

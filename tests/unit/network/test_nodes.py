@@ -149,7 +149,7 @@ def test_stopped_switch(cluster: ChangedCluster, datapath: str, verdict: Verdict
 @pytest.mark.parametrize(
     ("error", "verdict"),
     [
-        (ForbiddenError("No exec."), Verdict.DELIVERED),
+        (ForbiddenError("No exec."), Verdict.UNKNOWN),
         (ExecTimeoutError("No response.", begun=False), Verdict.UNKNOWN),
     ],
 )

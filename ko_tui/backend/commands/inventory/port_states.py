@@ -103,7 +103,7 @@ class EndpointChecks(Struct, frozen=True, dict=True):
                     states[error.node] = _state("network.unrecorded")
             elif error.source != INSIDE_PODS:
                 states[error.node] = replace(_state("network.node_unread"), evidence=error.reason)
-            elif error.withholds_verdict:
+            elif error.is_error:
                 states[error.node] = replace(_state("network.inside_unread"), evidence=error.reason)
         return states
 
