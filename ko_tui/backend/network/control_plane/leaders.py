@@ -81,6 +81,7 @@ class LabelOnDeadPod(Problem, frozen=True):
 
 class LabelOnFollower(Problem, frozen=True):
     key = "label.stale"
+    delay = 10.0  # a leader steps down before it compacts its log, and the labels are written every 5 s
     title = N_("The label {label} is not on the leader")
     evidence = N_("on {marked}, while {leading} is the leader")
     effect = N_("Clients of the Service reach a follower.")
