@@ -79,7 +79,7 @@ def test_sandbox_or_pod_that_just_ended_has_no_fault(
 @pytest.mark.parametrize(
     ("error", "is_unread"), [(ClusterError("Timeout."), True), (ForbiddenError("No exec."), False)]
 )
-def test_failed_read_is_unknown_and_forbidden_one_is_left_out(
+def test_failed_read_is_unknown_and_forbidden_one_is_not_verified(
     cluster: ChangedCluster, error: Exception, is_unread: bool
 ) -> None:
     make(cluster, inside.AddressRemoved)
@@ -88,7 +88,7 @@ def test_failed_read_is_unknown_and_forbidden_one_is_left_out(
     survey.read_all(cluster.session)
     survey.checks = replace(survey.checks, is_saved=False)
     state = survey.states()[POD]
-    assert state.key == ("network.inside_unread" if is_unread else "network.inside_skipped")
+    assert state.key == ("network.inside_unread" if is_unread else "paths.unverified")
 
 
 @pytest.mark.parametrize("words", [(POD, "tcp", "8080"), ("svc/default/web", "tcp", "80")])
