@@ -30,6 +30,7 @@ from ko_tui.backend.network.services.backends import backends_in, slices_of
 from ko_tui.i18n import N_, join, plural
 
 _DATABASE_SERVICES: dict[str, DatabaseName] = {"ovn-nb": "nb", "ovn-sb": "sb"}
+_LABEL_DELAY = 10.0  # a leader steps down before it compacts its log, and the labels are written every 5 s
 _LABEL_SUFFIX = "-leader"  # the Service ovn-nb selects the label ovn-nb-leader
 
 
@@ -81,7 +82,7 @@ class LabelOnDeadPod(Problem, frozen=True):
 
 class LabelOnFollower(Problem, frozen=True):
     key = "label.stale"
-    delay = 10.0  # a leader steps down before it compacts its log, and the labels are written every 5 s
+    delay = _LABEL_DELAY
     title = N_("The label {label} is not on the leader")
     evidence = N_("on {marked}, while {leading} is the leader")
     effect = N_("Clients of the Service reach a follower.")
@@ -100,6 +101,7 @@ class LabelOnFollower(Problem, frozen=True):
 
 class SeveralEndpoints(Problem, frozen=True):
     key = "endpoint.count"
+    delay = _LABEL_DELAY
     title = N_("Service {services} has {addresses} endpoints")
     evidence = "{evidence}"
     effect = N_("Clients cannot reach the leader.")
