@@ -19,15 +19,15 @@ unexport PYTHONDONTWRITEBYTECODE
 # A worker that crashes ends the run: pytest-xdist 3.8 gives its replacement finished files, and then waits forever.
 PYTEST := $(BIN)/python -m pytest --dist loadfile --no-loadscope-reorder --max-worker-restart 0
 
-# The folder of a test decides its target. Slow folders come first.
-QUICK       := tests/journeys tests/outputs tests/unit
-INTEGRATION := tests/e2e tests/screens tests/integration
-LAB         := tests/lab_tests tests/lab_screens tests/ovn_tools tests/differential tests/differential_language
+# The folder of a test decides its target.
+QUICK       := tests/unit
+INTEGRATION := tests/integration
+LAB         := tests/lab
 RELEASE     := tests/release
 # Runs alone: beside other tests, the captures in the guest time out.
 IN_QEMU     := tests/release/test_kernel_lab.py
 # The tests that depend most on the OVN release.
-BY_RELEASE  := tests/ovn_tools/test_invalid_values.py tests/release/test_faults.py $(addprefix tests/lab_tests/test_,drops.py trace_ovs.py saved_rows.py)
+BY_RELEASE  := tests/lab/ovn_tools/test_invalid_values.py tests/release/test_faults.py $(addprefix tests/lab/test_,drops.py trace_ovs.py saved_rows.py)
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 
@@ -66,13 +66,13 @@ test-release: $(STAMP)
 ## make record: update the recorded outputs of all commands and the pictures of all screens; then read git diff
 record: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m pytest -q --snapshot-update tests/outputs tests/journeys tests/screens/test_snapshots.py \
-	  tests/ovn_tools/test_outputs.py
+	@$(BIN)/python -m pytest -q --snapshot-update tests/unit/outputs tests/unit/journeys tests/integration/screens/test_snapshots.py \
+	  tests/lab/ovn_tools/test_outputs.py
 
 ## make record-cases CASES=folder ARGS='--only new': record what the real kube-ovn-controller does with cases; needs root
 record-cases: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m tests.lab record $(or $(CASES),tests/fixtures/real/cases) $(ARGS)
+	@$(BIN)/python -m tests.support.lab record $(or $(CASES),tests/fixtures/real/cases) $(ARGS)
 
 ## make lint: style, types, import rules, the limits on complexity, and the translations
 lint: $(STAMP)
@@ -102,18 +102,18 @@ bench: $(STAMP)
 ## (KERNEL=1: with the kernel datapath, in QEMU; with KUBEBUILDER_ASSETS set: a real kube-apiserver and etcd; with KUBE_OVN_CONTROLLER: the real controller)
 lab: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m tests.lab up $(if $(KERNEL),--kernel) $(ARGS)
+	@$(BIN)/python -m tests.support.lab up $(if $(KERNEL),--kernel) $(ARGS)
 
 ## make differential N=10000: compare the simulator with ovn-trace; REAL=1: compare verdicts with real packets
 differential: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m tests.differential $(if $(REAL),--real) $(or $(N),1000) $(SEED)
+	@$(BIN)/python -m tests.lab.differential $(if $(REAL),--real) $(or $(N),1000) $(SEED)
 
 ## make faults ARGS=NAME: inject faults in the lab, and check that ko-tui follow finds their place and cause
 ## (KERNEL=1: those of the kernel datapath, about a minute each; ARGS=--record updates what make test replays)
 faults: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m tests.faults $(if $(KERNEL),--kernel) $(ARGS)
+	@$(BIN)/python -m tests.support.faults $(if $(KERNEL),--kernel) $(ARGS)
 
 ## make binary: build dist/ko-tui, a single executable that needs no Python; make plugin: also package it for krew
 binary plugin: $(STAMP)
@@ -128,7 +128,7 @@ docs: $(DOCS)
 ## make pictures: record the README's animation and the tutorial's pictures from the demo
 pictures: $(DOCS)
 	@./tests/install-packages
-	@$(BIN)/python -m tests.e2e.demo_pictures docs/pictures
+	@$(BIN)/python -m tests.integration.e2e.demo_pictures docs/pictures
 
 # After the virtual environment exists, because kubectl is unpacked into it.
 packages: | $(DEMO)
@@ -166,9 +166,9 @@ clean:
 ## make screenshots: record the pictures in docs/screens from a real terminal on a fresh lab
 screenshots: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m tests.e2e.screenshots docs/screens
+	@$(BIN)/python -m tests.integration.e2e.screenshots docs/screens
 
 ## make snapshot-demo: record the demo again; needs KUBE_OVN_CONTROLLER, and OVN_PREFIX with Kube-OVN's patched OVN
 snapshot-demo: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m tests.lab.demo ko_tui/demo/demo.kosnap
+	@$(BIN)/python -m tests.support.lab.demo ko_tui/demo/demo.kosnap

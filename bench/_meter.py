@@ -17,9 +17,9 @@ from pathlib import Path
 from threading import Event, Thread
 
 from bench._delay import DelayProxy, Traffic
-from tests.lab.central import DATABASES
-from tests.lab.running import RunningLab
-from tests.lab.topology import NODES
+from tests.support.lab.central import DATABASES
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import NODES
 
 _SAMPLE_SECONDS = 0.05
 _LAUNCH = (sys.executable, "-I", "-S", str(Path(__file__).with_name("_launch.py")))

@@ -7,7 +7,7 @@ import time
 
 from ko_tui.backend.paths.reach.connectivity import check_connectivity
 from ko_tui.backend.paths.reach.connectivity_file import parse_tests
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 TESTS, GOAL = 1000, 10.0
 

@@ -1,6 +1,7 @@
 """The CPU time of comparing all objects with the northbound database: the first time, and after one change.
 
-The cluster is the saved one of the real controller, with the objects and rows of ``tests/lab/big`` added in memory.
+The cluster is the saved one of the real controller, with the objects and rows of ``tests/support/lab/big``
+added in memory.
 ``PODS=20000`` sets its size. The times leave out listing the objects and copying the database.
 """
 
@@ -27,13 +28,13 @@ from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.access.source import NODES, SUBNETS, Listing, Resource
 from ko_tui.ovn.ovsdb.database import Database
-from tests.changed_rows import REAL_FILE
-from tests.lab import topology
-from tests.lab.big import objects
-from tests.lab.big.rows import NorthboundRows
-from tests.lab.big.shape import Shape
-from tests.replay.memory_copy import commit
+from tests.support.changed_rows import REAL_FILE
 from tests.support.differences import all_differences, check_all_rows
+from tests.support.lab import topology
+from tests.support.lab.big import objects
+from tests.support.lab.big.rows import NorthboundRows
+from tests.support.lab.big.shape import Shape
+from tests.support.replay.memory_copy import commit
 
 PODS = int(os.environ.get("PODS", "20000"))
 REPEATS = 3

@@ -20,11 +20,11 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.commands.drops.node_counters import read_node
-from tests.lab.places import LabFailed, until
-from tests.lab.running import RunningLab
-from tests.lab.scale import ScaleLab
 from tests.support.drop_samples import receiving
 from tests.support.drop_traffic import KINDS, PACKETS, Kind, named, rules, send
+from tests.support.lab.places import LabFailed, until
+from tests.support.lab.running import RunningLab
+from tests.support.lab.scale import ScaleLab
 
 SECONDS = 2.0
 NODE = "kube-ovn-worker"

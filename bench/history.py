@@ -15,7 +15,7 @@ from random import Random
 from typing import Any
 from uuid import UUID
 
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 RECORDED = Path(__file__).parent.parent / "tests" / "fixtures" / "history"
 FLOWS, TRANSACTIONS = 60_000, 5_000

@@ -16,10 +16,10 @@ from bench._builds import ROOT, export_baseline
 from bench._figures import at_most
 from bench._meter import Cost, Meter, Program
 from bench._terminal import Pty
-from tests.lab.api.store import Object
-from tests.lab.big.lab import BigLab
-from tests.lab.cluster import why_unavailable
-from tests.lab.running import RunningLab
+from tests.support.lab.api.store import Object
+from tests.support.lab.big.lab import BigLab
+from tests.support.lab.cluster import why_unavailable
+from tests.support.lab.running import RunningLab
 
 PODS = int(os.environ.get("PODS", "5000"))
 MINUTE = 60.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 import statistics
 import time
 
-from tests.lab.cluster import Lab, why_unavailable
+from tests.support.lab.cluster import Lab, why_unavailable
 
 ROUNDS = 3
 START, STOP = 15.0, 5.0

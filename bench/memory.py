@@ -13,8 +13,8 @@ from pathlib import Path
 
 from bench._builds import ROOT, export_baseline
 from bench._terminal import Pty
-from tests.lab.cluster import why_unavailable
-from tests.lab.running import RunningLab
+from tests.support.lab.cluster import why_unavailable
+from tests.support.lab.running import RunningLab
 
 WALKS = int(os.environ.get("WALKS", "10"))
 LINES = (

@@ -13,7 +13,7 @@ from ko_tui.backend.paths.reach.baseline import make_baseline
 from ko_tui.backend.paths.reach.connectivity import check_connectivity
 from ko_tui.backend.paths.reach.connectivity_file import parse_tests
 from ko_tui.backend.paths.reach.network_state import NetworkState
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 VIP = "set Load_Balancer cluster-{0}-loadbalancer vips:'\"{1}\"'='\"{2}\"'"
 MISTAKES = {

@@ -11,7 +11,7 @@ from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.commands.operations.env_check import env_check
 from ko_tui.backend.model.finding import Finding, Severity
-from tests.lab.scale import ScaleLab, node_name
+from tests.support.lab.scale import ScaleLab, node_name
 
 NODES = 1000
 SILENT = range(0, NODES, NODES // 5)

@@ -11,12 +11,12 @@ import time
 
 from bench._figures import line
 from bench._terminal import Pty
-from tests.lab.big.lab import BigLab
-from tests.lab.cluster import why_unavailable
-from tests.lab.places import until
-from tests.lab.running import RunningLab
-from tests.lab.topology import WORKER
 from tests.support.broken_pods import STATES, BrokenPod
+from tests.support.lab.big.lab import BigLab
+from tests.support.lab.cluster import why_unavailable
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import WORKER
 
 PODS = int(os.environ.get("PODS", "5000"))
 

@@ -12,8 +12,8 @@ from contextlib import closing
 from bench._builds import ROOT
 from bench._figures import at_most
 from bench._meter import Meter, Program
-from tests.lab.big.lab import BigLab
-from tests.lab.cluster import why_unavailable
+from tests.support.lab.big.lab import BigLab
+from tests.support.lab.cluster import why_unavailable
 
 PODS, ROUNDS, LIMIT = 2000, 3, 600
 NO_CHANGE = ("what-if", "--", "nbctl", "set", "NB_Global", ".", "external_ids:a=b")

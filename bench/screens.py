@@ -12,7 +12,7 @@ from pathlib import Path
 
 import ko_tui
 from bench._terminal import Pty
-from tests.ovn_tools.northd import running_northd
+from tests.lab.ovn_tools.northd import running_northd
 
 PODS = 50_000
 DOWN, UP, PAGE_DOWN = b"\x1b[B", b"\x1b[A", b"\x1b[6~"

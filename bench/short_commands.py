@@ -7,8 +7,8 @@ import statistics
 import sys
 
 from bench.trace import floor, process
-from tests.lab.cluster import why_unavailable
-from tests.lab.running import RunningLab
+from tests.support.lab.cluster import why_unavailable
+from tests.support.lab.running import RunningLab
 
 ROUNDS = 9
 TIMES = 2.0  # as fast as the script, at least

@@ -21,9 +21,9 @@ from ko_tui.ovn.ovsdb.file import load
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
 from ko_tui.ovn.simulate.simulator import Simulator
-from tests.lab.big.lab import BigOvn
-from tests.lab.big.shape import POD_PORT, Shape
-from tests.lab.cluster import why_unavailable
+from tests.support.lab.big.lab import BigOvn
+from tests.support.lab.big.shape import POD_PORT, Shape
+from tests.support.lab.cluster import why_unavailable
 
 PODS = int(os.environ.get("PODS", "20000"))
 LIMIT = 600  # seconds

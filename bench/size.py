@@ -1,4 +1,4 @@
-"""Whole commands on one large cluster (tests/lab/big) at several sizes: their cost, and how it grows.
+"""Whole commands on one large cluster (tests/support/lab/big) at several sizes: their cost, and how it grows.
 
 ``SIZES=500,5000,20000`` are the numbers of pods. ``COMMANDS=status,pods`` selects commands; ``LIMIT=600`` stops each
 after so many seconds. ``BASELINE=commit`` and ``KUBECTL_KO=script`` add the goals that are ratios to these. Every
@@ -20,10 +20,10 @@ from typing import NamedTuple
 from bench._builds import ROOT, export_baseline
 from bench._figures import at_most, line
 from bench._meter import Cost, Meter, Program
-from tests.lab.big.lab import BigLab
-from tests.lab.big.objects import policy_object
-from tests.lab.big.shape import Policy, Shape
-from tests.lab.cluster import why_unavailable
+from tests.support.lab.big.lab import BigLab
+from tests.support.lab.big.objects import policy_object
+from tests.support.lab.big.shape import Policy, Shape
+from tests.support.lab.cluster import why_unavailable
 
 SIZES = sorted(map(int, os.environ.get("SIZES", "500,5000,20000").split(",")))
 LIMIT = int(os.environ.get("LIMIT", "600"))

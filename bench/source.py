@@ -18,7 +18,7 @@ import urllib3
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.access.source import PODS, PodRef
-from tests.lab.handle import ApiOnlyLab
+from tests.support.lab.handle import ApiOnlyLab
 
 POD = PodRef("default", "client", "client")
 SIZE = 20_000_000

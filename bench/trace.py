@@ -27,8 +27,8 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
-from tests.lab.cluster import why_unavailable
-from tests.lab.running import RunningLab
+from tests.support.lab.cluster import why_unavailable
+from tests.support.lab.running import RunningLab
 
 ROUNDS = 9
 LINE = "default/client svc/kube-system/kube-dns udp 53"

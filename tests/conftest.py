@@ -23,13 +23,13 @@ from hypothesis import HealthCheck, settings
 import ko_tui
 from ko_tui import errors
 from ko_tui.i18n import ENGLISH, set_language
-from tests.crash_check import crashed_checks, no_crashed_checks
-from tests.exec_check import checked_execs, only_permitted_execs
-from tests.sampling import VARIABLE, sample_number, sampled
+from tests.support.crash_check import crashed_checks, no_crashed_checks
+from tests.support.exec_check import checked_execs, only_permitted_execs
+from tests.support.sampling import VARIABLE, sample_number, sampled
 
 if TYPE_CHECKING:
-    from tests.lab.handle import ApiOnlyLab
-    from tests.lab.running import RunningLab
+    from tests.support.lab.handle import ApiOnlyLab
+    from tests.support.lab.running import RunningLab
 
 __all__ = ["checked_execs", "crashed_checks", "no_crashed_checks", "only_permitted_execs"]
 
@@ -136,7 +136,7 @@ def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> None:
     """A test or fixture that needs a lab is skipped where none can run; in CI that is a failure."""
     if call.excinfo is None or os.environ.get("CI") == "true":
         return
-    from tests.lab.cluster import LabUnavailable
+    from tests.support.lab.cluster import LabUnavailable
 
     if call.excinfo.errisinstance(LabUnavailable):
         reason = str(call.excinfo.value)
@@ -153,7 +153,7 @@ def tmp_path() -> Iterator[Path]:
 @pytest.fixture(scope="session")
 def running_lab() -> Iterator[RunningLab]:
     """A real OVN cluster with the API in front."""
-    from tests.lab.running import RunningLab
+    from tests.support.lab.running import RunningLab
 
     with RunningLab() as lab:
         yield lab
@@ -162,7 +162,7 @@ def running_lab() -> Iterator[RunningLab]:
 @pytest.fixture(scope="session")
 def shared_api() -> Iterator[ApiOnlyLab]:
     """The API without a cluster, shared; ``api_lab`` is the way to it."""
-    from tests.lab.handle import ApiOnlyLab
+    from tests.support.lab.handle import ApiOnlyLab
 
     with ApiOnlyLab() as lab:
         yield lab
@@ -179,7 +179,7 @@ def api_lab(shared_api: ApiOnlyLab) -> Iterator[ApiOnlyLab]:
 @pytest.fixture
 def own_api() -> Iterator[ApiOnlyLab]:
     """An API of the test's own, for tests that change objects; it starts in under half a second."""
-    from tests.lab.handle import ApiOnlyLab
+    from tests.support.lab.handle import ApiOnlyLab
 
     with ApiOnlyLab() as lab:
         yield lab
@@ -188,7 +188,7 @@ def own_api() -> Iterator[ApiOnlyLab]:
 @pytest.fixture(autouse=True)
 def no_earlier_connections(request: pytest.FixtureRequest) -> None:
     """Remove the connections of earlier tests from shared labs. With them, ovs-vswitchd before 3.1.3 can abort."""
-    from tests.lab.cluster import Lab
+    from tests.support.lab.cluster import Lab
 
     for value in request.node.funcargs.values():  # fixtures of a wider scope are set up before this one
         if isinstance(cluster := getattr(value, "cluster", value), Lab):

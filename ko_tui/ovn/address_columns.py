@@ -1,7 +1,7 @@
 """The northbound columns that hold addresses, and the values that ovn-northd rejects in them.
 
 The schema allows any string. Source: the logical flows of ovn-northd 23.03, 25.03 and 26.09, which
-tests/ovn_tools/test_invalid_values.py compares with this table.
+tests/lab/ovn_tools/test_invalid_values.py compares with this table.
 """
 
 from __future__ import annotations

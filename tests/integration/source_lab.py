@@ -14,7 +14,7 @@ from ko_tui.backend.access.kube.exec_stream import ExecTiming
 from ko_tui.backend.access.kube.kubeconfig import Impersonation, load_kubeconfig
 from ko_tui.backend.access.kube.watch import Backoff
 from ko_tui.backend.access.source import PodRef
-from tests.lab.handle import ApiOnlyLab
+from tests.support.lab.handle import ApiOnlyLab
 
 CLIENT = PodRef("default", "client", "client")
 

@@ -14,8 +14,8 @@ from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.source import ExecInterruptedError, ExecTimeoutError, ProgramStartError
 from ko_tui.errors import KoError, PolicyRefusal
 from tests.integration.source_lab import CLIENT, lab, module_lab, source
-from tests.lab.api.runtime import PlainRuntime
-from tests.lab.handle import ApiOnlyLab
+from tests.support.lab.api.runtime import PlainRuntime
+from tests.support.lab.handle import ApiOnlyLab
 
 __all__ = ["lab", "module_lab", "source"]
 Install = Callable[[str, str], None]

@@ -27,10 +27,10 @@ from ko_tui.backend.model.state import services
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.render.history.log import change_line
 from ko_tui.render.lines import plain
-from tests.causes.breaks import BREAKS, SERVICE, WEB
-from tests.causes.files import RECORD, SNAPSHOT
-from tests.recordings import read_records
-from tests.saved import uncached
+from tests.support.causes.breaks import BREAKS, SERVICE, WEB
+from tests.support.causes.files import RECORD, SNAPSHOT
+from tests.support.recordings import read_records
+from tests.support.saved import uncached
 
 EARLIER_SECONDS = 30.0  # of northbound changes before a break, which must not be taken for its cause
 

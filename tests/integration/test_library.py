@@ -9,8 +9,7 @@ from pathlib import Path
 from textwrap import dedent
 
 from ko_tui import ovn
-
-ROOT = Path(__file__).parents[2]
+from tests.support.folders import ROOT
 
 
 def run(code: str, directory: Path) -> str:

@@ -16,9 +16,9 @@ from mcp.client.stdio import StdioServerParameters, stdio_client
 
 from ko_tui.cli.mcp.shorten import MAX_TEXT
 from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, TOOLS
-from tests.lab.handle import ApiOnlyLab
-from tests.saved import ON_MODEL
+from tests.support.lab.handle import ApiOnlyLab
 from tests.support.mcp_arguments import API
+from tests.support.saved import ON_MODEL
 
 SERVER = StdioServerParameters(command=sys.executable, args=["-m", "ko_tui", ON_MODEL, "mcp"])
 WEB = {"destination": "svc/default/web", "protocol": "tcp", "port": 80}

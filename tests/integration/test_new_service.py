@@ -10,7 +10,7 @@ from ko_tui.backend.commands.history.queries import When
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.util.escaping import utc_time
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 
 LABEL = "kubernetes.io/service-name"
 

@@ -18,9 +18,9 @@ from ko_tui.backend.access.kube.watch import Backoff
 from ko_tui.backend.access.source import NODES, PODS, Cancel, NotFoundError, kube_ovn
 from ko_tui.cli.mcp.shared_session import SharedSession
 from tests.integration.source_lab import CLIENT, lab, module_lab, opened
-from tests.lab.handle import ApiOnlyLab
-from tests.lab.places import until
-from tests.moved_clock import MovedClock
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
+from tests.support.moved_clock import MovedClock
 
 __all__ = ["lab", "module_lab"]
 QUICK = Backoff(initial=0.02, maximum=0.05, reset_after=0.01)

@@ -13,7 +13,9 @@ from types import ModuleType
 import pytest
 import yaml
 
-BUILD = Path(__file__).parents[2] / "packaging" / "build.py"
+from tests.support.folders import ROOT
+
+BUILD = ROOT / "packaging" / "build.py"
 
 
 @pytest.fixture(scope="module")

@@ -34,9 +34,9 @@ from ko_tui.backend.commands.operations.temporary.manifests import (
 from ko_tui.backend.commands.operations.temporary.run import TemporaryObjects
 from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal
-from tests.lab.handle import ApiOnlyLab
-from tests.lab.places import until
-from tests.lab.topology import NAMESPACE, WORKER
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
+from tests.support.lab.topology import NAMESPACE, WORKER
 
 OURS = f"{MANAGED_BY_LABEL}={MANAGER}"
 UNREAD = 3  # the status of a cleanup, since this API has no OVN whose settings could be read
@@ -296,7 +296,7 @@ def perf(session: Cluster, **more: Any) -> PerfResult:
 def test_pods_that_do_not_start(
     own_api: ApiOnlyLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from tests.lab.api import controllers
+    from tests.support.lab.api import controllers
 
     monkeypatch.setattr(controllers, "START_DELAY", 3600.0)
     result = perf(session, ready_seconds=0.5)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.cli.entry import main
-from tests.saved import MODEL_COMMAND, ON_MODEL
+from tests.support.saved import MODEL_COMMAND, ON_MODEL
 
 
 @pytest.mark.sample(every=5)

@@ -14,9 +14,9 @@ from ko_tui.backend.commands.inventory import pod_survey
 from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.model.finding import Finding
 from ko_tui.cli.entry import main
-from tests.changed_model import NO_NODE, changed_model
-from tests.saved import ON_MODEL, open_model
+from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.model_session import model
+from tests.support.saved import ON_MODEL, open_model
 
 __all__ = ["model"]
 

@@ -15,8 +15,8 @@ from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.source import ForbiddenError, PodRef, Resource
 from ko_tui.cli.entry import main
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
-from tests.lab.api.identity import User
-from tests.lab.handle import ApiOnlyLab
+from tests.support.lab.api.identity import User
+from tests.support.lab.handle import ApiOnlyLab
 from tests.support.rbac_resources import RBAC
 
 __all__ = ["lab", "module_lab"]

@@ -6,8 +6,8 @@ import shlex
 
 from ko_tui.backend.access.guard.expressions import SEPARATOR
 from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
-from tests.lab.api.admission import Admission
 from tests.support.admission import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
+from tests.support.lab.api.admission import Admission
 
 __all__ = ["policies"]
 

@@ -9,9 +9,9 @@ import pytest
 from ko_tui.backend.access.kube.tls import expired_at
 from ko_tui.backend.access.source import PODS, ApiUnavailableError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
-from tests.lab.api import certificates
-from tests.lab.api.identity import MASTERS
-from tests.lab.handle import ApiOnlyLab
+from tests.support.lab.api import certificates
+from tests.support.lab.api.identity import MASTERS
+from tests.support.lab.handle import ApiOnlyLab
 
 __all__ = ["lab", "module_lab"]
 

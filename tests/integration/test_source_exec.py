@@ -34,8 +34,8 @@ from ko_tui.backend.access.source import (
     is_inconclusive,
 )
 from tests.integration.source_lab import CLIENT, changed_config, lab, module_lab, opened, source
-from tests.lab.handle import ApiOnlyLab
-from tests.lab.places import until
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
 
 __all__ = ["lab", "module_lab", "source"]
 MB = 1_000_000

@@ -19,7 +19,7 @@ from ko_tui.backend.access.kube.kubeconfig import Impersonation, KubeconfigError
 from ko_tui.backend.access.source import NODES, PODS, ApiUnavailableError, PodRef
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
-from tests.lab.handle import ApiOnlyLab
+from tests.support.lab.handle import ApiOnlyLab
 
 __all__ = ["lab", "module_lab"]
 TOKEN = "the-token-of-this-person"

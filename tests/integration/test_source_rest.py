@@ -40,9 +40,10 @@ from ko_tui.backend.access.source import (
     UnauthorizedError,
 )
 from tests.integration.source_lab import changed_config, lab, module_lab, opened, source
-from tests.lab.api.identity import MASTERS, User
-from tests.lab.handle import ApiOnlyLab
-from tests.lab.places import until
+from tests.support.folders import ROOT
+from tests.support.lab.api.identity import MASTERS, User
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
 from tests.support.large_lists import many
 
 __all__ = ["lab", "many", "module_lab", "source"]
@@ -549,7 +550,7 @@ def test_an_admission_policy_is_not_called_rbac(status: int, message: str, title
 
 
 def test_an_admission_policy_of_an_older_release_is_named() -> None:
-    said = (Path(__file__).parents[2] / "deploy" / "rbac-read-only.yaml").read_text().split("message: '")[-1]
+    said = (ROOT / "deploy" / "rbac-read-only.yaml").read_text().split("message: '")[-1]
     message = f"ValidatingAdmissionPolicy 'ko-tui' denied request: {said.splitlines()[0]}"
     error = status_error(422, json.dumps({"kind": "Status", "message": message}).encode(), "exec")
     assert "older ko-tui" in error.next_step and "ko-tui rbac" in error.next_step

@@ -22,8 +22,8 @@ from ko_tui.backend.access.source import (
     WatchEvent,
 )
 from tests.integration.source_lab import lab, module_lab, opened
-from tests.lab.handle import ApiOnlyLab
-from tests.lab.places import until
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
 
 __all__ = ["lab", "module_lab"]
 QUICK = Backoff(initial=0.02, maximum=0.1, reset_after=0.05, read_timeout=10)

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.kube import client
-from tests.lab.handle import ApiOnlyLab
-from tests.lab_tests.command_line import CommandLine
-from tests.lab_tests.conftest import line
+from tests.lab.command_line import CommandLine
+from tests.lab.conftest import line
+from tests.support.lab.handle import ApiOnlyLab
 
 __all__ = ["line"]
 

@@ -11,7 +11,9 @@ from pathlib import Path
 
 import pytest
 
-BUILD = Path(__file__).parents[2] / "packaging" / "build.py"
+from tests.support.folders import ROOT
+
+BUILD = ROOT / "packaging" / "build.py"
 OTHER_USER = 4321
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to give files to another user")
 

@@ -1,5 +1,5 @@
-"""Tests that run before a release have the fixtures of ``tests/lab_tests``."""
+"""Tests that run before a release have the fixtures of ``tests/lab``."""
 
-from tests.lab_tests.conftest import changed_lab, lab_cluster, line, short_waits
+from tests.lab.conftest import changed_lab, lab_cluster, line, short_waits
 
 __all__ = ["changed_lab", "lab_cluster", "line", "short_waits"]

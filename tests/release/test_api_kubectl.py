@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.handle import ApiOnlyLab
-from tests.lab.places import until
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
 
 pytestmark = pytest.mark.skipif(shutil.which("kubectl") is None, reason="kubectl is not installed")
 

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.terminal import ROOT, Terminal
+from tests.integration.e2e.terminal import Terminal
+from tests.support.folders import ROOT
 
 MISSING = [name for name in ("micromamba", "mmdebstrap") if not shutil.which(name)]
 pytestmark = [

@@ -21,9 +21,9 @@ from typing import Any
 
 import pytest
 
-from tests.lab.kube_ovn.lab import ControllerLab
-from tests.lab.places import until
-from tests.lab.topology import NODES
+from tests.support.lab.kube_ovn.lab import ControllerLab
+from tests.support.lab.places import until
+from tests.support.lab.topology import NODES
 
 pytestmark = pytest.mark.skipif(not os.environ.get("KUBE_OVN_CONTROLLER"), reason="needs KUBE_OVN_CONTROLLER")
 

@@ -15,6 +15,6 @@ pytestmark = pytest.mark.skipif(not os.environ.get("KUBE_OVN_CONTROLLER"), reaso
 @pytest.mark.timeout(7200)
 def test_status_names_the_owners_and_no_command_contradicts_the_packets(tmp_path: Path) -> None:
     for step in ("record", "judge", "mutations", "faults"):
-        command = [sys.executable, "-m", "tests.drift", step, str(tmp_path)]
+        command = [sys.executable, "-m", "tests.support.drift", step, str(tmp_path)]
         result = subprocess.run(command, capture_output=True, text=True, check=False)
         assert result.returncode == 0, result.stdout + result.stderr

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
-from tests.faults.making import Fault, made, sending
-from tests.faults.table import CONTROL, FAULTS, WORKER
-from tests.lab.running import RunningLab
-from tests.lab_tests.command_line import CommandLine
-from tests.lab_tests.failed_reads import Answer, answer_of, obstacles
+from tests.lab.command_line import CommandLine
+from tests.lab.failed_reads import Answer, answer_of, obstacles
+from tests.support.faults.making import Fault, made, sending
+from tests.support.faults.table import CONTROL, FAULTS, WORKER
+from tests.support.lab.running import RunningLab
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 BY_NAME = {fault.name: fault for fault in FAULTS}

@@ -1,4 +1,4 @@
-"""A sample of the faults that ``python -m tests.faults`` makes, with packets of real clients."""
+"""A sample of the faults that ``python -m tests.support.faults`` makes, with packets of real clients."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from tests.faults.making import found, made, problem, sending
-from tests.faults.table import FAULTS, HEALTHY
-from tests.lab.running import RunningLab
+from tests.support.faults.making import found, made, problem, sending
+from tests.support.faults.table import FAULTS, HEALTHY
+from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
 SAMPLE = (

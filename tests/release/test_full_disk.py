@@ -10,11 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.terminal import PROGRAM, ROOT, Terminal, why_unavailable
-from tests.lab.places import until
-from tests.lab.running import RunningLab
-from tests.lab_tests.command_line import cluster
+from tests.integration.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.lab.command_line import cluster
 from tests.support.captures import WEB0, remote
+from tests.support.folders import ROOT
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
 # In a mount namespace of its own the small disk goes when its last process does.

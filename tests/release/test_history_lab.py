@@ -12,9 +12,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.state.members import control_socket
-from tests.lab.places import until
-from tests.lab.running import RunningLab
-from tests.lab_tests.command_line import CommandLine
+from tests.lab.command_line import CommandLine
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
 RULE = ("ovn-default", "to-lport", "1500", "ip4.dst == 10.16.0.11 && tcp.dst == 81")

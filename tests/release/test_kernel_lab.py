@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.__main__ import main
+from tests.support.faults.__main__ import main
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 SAMPLE = (

@@ -12,11 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab import northbound
-from tests.lab.cluster import Lab, LabFailed, clean_stale
-from tests.lab.places import NETNS, alive, processes, until
-from tests.lab.sockets import inside
-from tests.lab.topology import EIP, EIP_TARGET, NODES, PODS, SERVICES, pod, subnet
+from tests.support.folders import ROOT
+from tests.support.lab import northbound
+from tests.support.lab.cluster import Lab, LabFailed, clean_stale
+from tests.support.lab.places import NETNS, alive, processes, until
+from tests.support.lab.sockets import inside
+from tests.support.lab.topology import EIP, EIP_TARGET, NODES, PODS, SERVICES, pod, subnet
 
 pytestmark = pytest.mark.lab
 
@@ -268,11 +269,11 @@ def test_a_switch_that_ends_and_comes_back() -> None:
 
 def test_what_a_killed_run_left_is_cleaned(lab_cluster: Lab) -> None:
     code = (
-        "from tests.lab.cluster import Lab; import os, signal\n"
+        "from tests.support.lab.cluster import Lab; import os, signal\n"
         "lab = Lab(); lab.start(); print(lab.id, lab.directory, flush=True)\n"
         "os.kill(os.getpid(), signal.SIGKILL)"
     )
-    root = Path(__file__).parents[2]
+    root = ROOT
     killed = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, cwd=root)
     assert killed.returncode == -9
     identity, directory = killed.stdout.split()
@@ -311,8 +312,6 @@ def test_without_the_rights_tests_are_skipped_and_fail_in_ci(lab_cluster: Lab, c
         test,
         f"{__file__}::test_one_northd_is_active",
     ]
-    done = subprocess.run(
-        argv, capture_output=True, text=True, cwd=Path(__file__).parents[2], env={**os.environ, "CI": ci}
-    )
+    done = subprocess.run(argv, capture_output=True, text=True, cwd=ROOT, env={**os.environ, "CI": ci})
     assert f"\n{ended} in " in done.stdout, done.stdout + done.stderr
     assert "network and mount namespaces are not allowed here" in done.stdout

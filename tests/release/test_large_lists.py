@@ -9,7 +9,7 @@ from ko_tui.backend.access.source import (
     PODS,
 )
 from tests.integration.source_lab import opened, source
-from tests.lab.handle import ApiOnlyLab
+from tests.support.lab.handle import ApiOnlyLab
 from tests.support.large_lists import many
 
 __all__ = ["many", "source"]

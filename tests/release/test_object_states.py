@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.recorded_objects import object_findings
-from tests.recordings import RELEASES, State, load_recordings
+from tests.support.recorded_objects import object_findings
+from tests.support.recordings import RELEASES, State, load_recordings
 
 # The recorded cases with an object that the controller rejects, or with a reference that the case breaks.
 BROKEN = """

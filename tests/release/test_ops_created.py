@@ -33,11 +33,11 @@ from ko_tui.backend.commands.operations.temporary.journal import (
 from ko_tui.backend.commands.operations.temporary.manifests import MANAGED_BY_LABEL, MANAGER
 from ko_tui.backend.model.finding import Severity
 from ko_tui.cli.entry import main
-from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
-from tests.lab.api.identity import User
-from tests.lab.places import NETNS, LabFailed, until
-from tests.lab.running import RunningLab
-from tests.lab.topology import CONTROL, NAMESPACE, WORKER, WORKER2
+from tests.integration.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.support.lab.api.identity import User
+from tests.support.lab.places import NETNS, LabFailed, until
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import CONTROL, NAMESPACE, WORKER, WORKER2
 from tests.support.rbac_resources import RBAC
 
 pytestmark = pytest.mark.lab

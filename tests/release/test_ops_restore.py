@@ -25,11 +25,11 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.state.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.cli.entry import main
-from tests.lab.api import execution
-from tests.lab.api.store import Entry
-from tests.lab.places import end, until
-from tests.lab.running import RunningLab
-from tests.lab.topology import NAMESPACE, NODES
+from tests.support.lab.api import execution
+from tests.support.lab.api.store import Entry
+from tests.support.lab.places import end, until
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import NAMESPACE, NODES
 from tests.support.rbac_resources import RBAC
 from tests.unit.restore_model import record, uuid
 

@@ -11,10 +11,10 @@ import yaml
 
 from ko_tui.backend.access.guard.rbac import PROFILES, rbac_objects
 from ko_tui.backend.access.kube.client import open_live
-from tests.lab.api.identity import User
-from tests.lab.places import until
-from tests.lab.running import RunningLab
-from tests.lab_tests.command_line import CommandLine
+from tests.lab.command_line import CommandLine
+from tests.support.lab.api.identity import User
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
 from tests.support.rbac_resources import RBAC
 
 pytestmark = pytest.mark.lab

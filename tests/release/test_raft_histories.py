@@ -11,8 +11,8 @@ import pytest
 from ko_tui.backend.commands.operations.restore.member_files import examine, restorable_data
 from ko_tui.ovn.ovsdb.file import load
 from ko_tui.ovn.ovsdb.writer import standalone_file
-from tests.lab.places import run
-from tests.lab.raft import NAME, Server, dump_file, play_random_history, raft_cluster
+from tests.support.lab.places import run
+from tests.support.lab.raft import NAME, Server, dump_file, play_random_history, raft_cluster
 
 
 def dump_prepared(content: bytes, file: Path) -> list[object]:

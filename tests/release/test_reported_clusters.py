@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from ko_tui.cli.entry import main
+from tests.support.folders import FIXTURES
 
-SNAPSHOTS = Path(__file__).parents[1] / "fixtures" / "saved" / "reported.tar.xz"
+SNAPSHOTS = FIXTURES / "saved" / "reported.tar.xz"
 
 
 @pytest.mark.parametrize(

@@ -31,14 +31,14 @@ from ko_tui.backend.commands.status.schedule import MAX_NODES
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding, Severity
 from tests.integration.source_lab import opened
-from tests.lab.api.runtime import Runtime, Sandbox
-from tests.lab.central_pods import ClusterRuntime
-from tests.lab.handle import ApiOnlyLab
-from tests.lab.places import until
-from tests.lab.running import RunningLab
-from tests.lab.scale import ScaleLab, node_name
-from tests.lab.topology import NODES, WORKER
-from tests.lab_tests.command_line import CommandLine
+from tests.lab.command_line import CommandLine
+from tests.support.lab.api.runtime import Runtime, Sandbox
+from tests.support.lab.central_pods import ClusterRuntime
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
+from tests.support.lab.scale import ScaleLab, node_name
+from tests.support.lab.topology import NODES, WORKER
 
 pytestmark = pytest.mark.lab
 MADE = 15

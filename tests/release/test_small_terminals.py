@@ -9,7 +9,7 @@ from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import SCREEN_MODES
 from ko_tui.widgets.prompt import PromptLine
-from tests.screens.conftest import Running, open_demo, own_files, running
+from tests.integration.screens.conftest import Running, open_demo, own_files, running
 from tests.support.geometry import SMALL, fits
 
 __all__ = ["own_files", "running"]

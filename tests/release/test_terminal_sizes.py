@@ -8,7 +8,7 @@ from textual.widgets import Input
 
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import SCREEN_MODES
-from tests.screens.conftest import Driven, Running, open_demo, own_files, running
+from tests.integration.screens.conftest import Driven, Running, open_demo, own_files, running
 
 __all__ = ["own_files", "running"]
 

@@ -18,8 +18,8 @@ from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
-from tests.lab.running import RunningLab
-from tests.lab.topology import NODES
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import NODES
 
 pytestmark = pytest.mark.lab
 

@@ -10,7 +10,7 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import MAX_HEADER_LENGTH, parse
 from ko_tui.ovn.output.trace_model import Block
 from ko_tui.ovn.verdict import Verdict
-from tests.rendered import holds_lines
+from tests.support.rendered import holds_lines
 
 FLOW = "# icmp,reg14=0x1,dl_src=0a:00:00:00:00:01,nw_src=10.0.0.1,nw_dst=10.0.0.2,nw_ttl=64,icmp_type=8\n\n"
 MEGABYTE = 1 << 20

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.typed_ahead import misled
+from tests.integration.e2e.typed_ahead import misled
 
 pytestmark = pytest.mark.e2e
 

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import shlex
-from pathlib import Path
 
 import pytest
 import yaml
 
 from ko_tui.backend.access.guard.rbac import rbac_yaml
-from tests.lab.api.admission import Admission
+from tests.support.folders import FIXTURES
+from tests.support.lab.api.admission import Admission
 
-CORPUS = Path(__file__).parents[1] / "fixtures" / "policy"
+CORPUS = FIXTURES / "policy"
 
 
 def corpus(name: str) -> list[tuple[str, ...]]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from tests.lab_tests.command_line import CommandLine
+from tests.lab.command_line import CommandLine
 
 
 def audited(line: CommandLine) -> list[dict[str, Any]]:

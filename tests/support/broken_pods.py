@@ -8,9 +8,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from tests.lab.places import until
-from tests.lab.running import RunningLab
-from tests.lab.topology import WORKER, WORKER2
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import WORKER, WORKER2
 
 NOTES = "ovn.kubernetes.io/"
 Object = dict[str, Any]

@@ -5,9 +5,9 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
-from tests.lab.places import alive
-from tests.lab.running import RunningLab
-from tests.lab.topology import NODES
+from tests.support.lab.places import alive
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import NODES
 
 CLIENT, SERVER, WEB0 = "10.16.0.10", "10.16.0.11", "10.16.0.12"
 

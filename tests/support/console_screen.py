@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ko_tui.config import Settings
 from ko_tui.widgets.prompt import PromptLine
-from tests.screens.conftest import Driven
+from tests.integration.screens.conftest import Driven
 
 STARTS = Settings(start="console")
 

@@ -11,7 +11,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.checks import CheckResult, check_all
 from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.row_subjects import RowBatch
-from tests.lab.kube_ovn.lab import ControllerLab
+from tests.support.lab.kube_ovn.lab import ControllerLab
 
 
 def session_of(lab: ControllerLab, *, is_long_lived: bool = False) -> Cluster:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.lab.api.store import Object, at
-from tests.lab.kube_ovn.lab import ControllerLab
+from tests.support.lab.api.store import Object, at
+from tests.support.lab.kube_ovn.lab import ControllerLab
 
 WEB_FROM_PAY = {
     "apiVersion": "networking.k8s.io/v1",

@@ -13,7 +13,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import RowBatch
 from ko_tui.backend.network import row_checks  # noqa: F401 (registers the checks)
 from ko_tui.backend.network.difference import Difference, differences_in
-from tests.changed_rows import ROWS_MODEL
+from tests.support.changed_rows import ROWS_MODEL
 
 
 def check_all_rows(cluster: Cluster) -> CheckResult:

@@ -14,9 +14,9 @@ from ko_tui.backend.commands.drops.packets import DroppedPacket
 from ko_tui.backend.commands.drops.sampling import SamplingSummary, sample_dropped_packets
 from ko_tui.backend.commands.operations.temporary.drop_sampling import plan_sampling
 from ko_tui.ovn.explain.objects import owner_label
-from tests.lab.places import until
-from tests.lab.running import RunningLab
 from tests.support.drop_traffic import Kind
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
 
 ENDS = {
     "NetworkPolicy ingress": ("default/server", "prod/api-6b9f7", "icmp"),

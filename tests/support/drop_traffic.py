@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ko_tui.backend.commands.drops.counters import DropReport
-from tests.lab.cluster import Lab
-from tests.lab.release import stage
-from tests.lab.vips import vip_without_backends
+from tests.support.lab.cluster import Lab
+from tests.support.lab.release import stage
+from tests.support.lab.vips import vip_without_backends
 
 PACKETS = 10
 

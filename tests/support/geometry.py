@@ -7,7 +7,7 @@ from rich.cells import cell_len
 from ko_tui.screens.base import BaseScreen
 from ko_tui.widgets.bars import CrumbBar, KeyBar
 from ko_tui.widgets.text_view import TextView
-from tests.screens.conftest import Driven
+from tests.integration.screens.conftest import Driven
 
 SMALL = (60, 15)
 

@@ -6,13 +6,13 @@ import hashlib
 import io
 import json
 import lzma
-from pathlib import Path
 from typing import Any
 
 from ko_tui.ovn.ovsdb.history import History, read_history
 from ko_tui.ovn.ovsdb.records import records
+from tests.support.folders import FIXTURES
 
-RECORDED = Path(__file__).parents[1] / "fixtures" / "history"
+RECORDED = FIXTURES / "history"
 
 
 def recorded(database: str) -> bytes:

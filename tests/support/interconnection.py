@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
-FIXTURES = Path(__file__).parents[1] / "fixtures" / "southbound"
+from tests.support.folders import FIXTURES
+
+FOLDER = FIXTURES / "southbound"
 CONFIG = {
     "apiVersion": "v1",
     "kind": "Config",
@@ -19,7 +21,7 @@ CONFIG = {
 
 def unpacked(folder: Path) -> Path:
     """Unpack the southbound databases of both zones."""
-    with tarfile.open(FIXTURES / "interconnection.tar.xz") as archive:
+    with tarfile.open(FOLDER / "interconnection.tar.xz") as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         archive.extractall(folder)
     return folder

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.lab.handle import ApiOnlyLab
+from tests.support.lab.handle import ApiOnlyLab
 
 
 def fill(lab: ApiOnlyLab, count: int) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 
 @pytest.fixture(scope="module")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.config import Settings
-from tests.screens.conftest import Driven
+from tests.integration.screens.conftest import Driven
 
 STARTS = Settings(start="operations")
 

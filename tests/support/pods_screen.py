@@ -14,8 +14,8 @@ from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.access.kube.watch import Backoff
 from ko_tui.screens.inventory.pods import PodsScreen
-from tests.lab.handle import ApiOnlyLab
-from tests.screens.conftest import Driven
+from tests.integration.screens.conftest import Driven
+from tests.support.lab.handle import ApiOnlyLab
 
 QUICK = Backoff(initial=0.1, maximum=0.3, reset_after=0.05, read_timeout=10)
 

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 
 from ko_tui.backend import network
 from ko_tui.backend.model.problem import Problem
-from tests.changed_rows import ChangedCluster
 from tests.support import examples
+from tests.support.changed_rows import ChangedCluster
 
 LONG_AGO = "2020-01-01T00:00:00Z"
 ESTABLISHED = {"creationTimestamp": LONG_AGO}  # the metadata of an object that is not new

@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 import lzma
 import re
-from pathlib import Path
 
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.ovn.output.cluster_status import parse_status
+from tests.support.folders import FIXTURES
 
-FIXTURE = Path(__file__).parents[1] / "fixtures" / "raft" / "cluster-status.jsonl.xz"
+FIXTURE = FIXTURES / "raft" / "cluster-status.jsonl.xz"
 
 
 def recorded(release: int) -> dict[str, RaftMember]:

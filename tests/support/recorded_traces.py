@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import tarfile
 from functools import cache
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,14 +12,15 @@ import pytest
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator
+from tests.support.folders import FIXTURES
 
-FIXTURES = Path(__file__).parents[1] / "fixtures" / "simulate"
+FOLDER = FIXTURES / "simulate"
 VERSIONS = ("22.03.8", "25.03.3")
 
 
 @cache
 def member(version: str, name: str) -> bytes:
-    with tarfile.open(FIXTURES / f"db-{version}.tar.xz") as archive:
+    with tarfile.open(FOLDER / f"db-{version}.tar.xz") as archive:
         found = next(m for m in archive.getmembers() if m.name.endswith(name))
         extracted = archive.extractfile(found)
         assert extracted is not None

@@ -13,10 +13,10 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.source import PodRef
-from tests.lab.places import Place
-from tests.lab.round_trips import PATIENT
-from tests.lab.running import RunningLab
-from tests.lab.topology import NODES
+from tests.support.lab.places import Place
+from tests.support.lab.round_trips import PATIENT
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import NODES
 
 KINDS = ("cluster/status", "gzip", "tail", "head", "query", "backup")
 

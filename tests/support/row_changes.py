@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 
 POLICY = "Logical_Router_Policy"
 ROUTE = "Logical_Router_Static_Route"

@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from tests.e2e.terminal import Terminal, why_unavailable
+from tests.integration.e2e.terminal import Terminal, why_unavailable
 
 
 @pytest.fixture(autouse=True)

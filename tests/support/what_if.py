@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.cli.entry import main
-from tests.saved import ON_MODEL, open_model
+from tests.support.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")

@@ -1,5 +1,5 @@
 """These tests are part of ``make test``, and run under its rules."""
 
-from tests.isolation import own_home, pytest_runtest_setup, pytest_runtest_teardown
+from tests.support.isolation import own_home, pytest_runtest_setup, pytest_runtest_teardown
 
 __all__ = ["own_home", "pytest_runtest_setup", "pytest_runtest_teardown"]

@@ -6,12 +6,11 @@ import json
 import lzma
 from collections.abc import Iterator
 from functools import cache
-from pathlib import Path
 
 from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.ovsdb.rows import Row, value
+from tests.support.folders import FIXTURES
 
-FIXTURES = Path(__file__).parent.parent / "fixtures"
 VERSIONS = ("22.03.8", "25.03.3")
 
 

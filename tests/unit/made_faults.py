@@ -21,8 +21,8 @@ from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.trial import prepare_change
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.writers.manifests import read_manifests
-from tests.lab.topology import mac
-from tests.saved import open_model
+from tests.support.lab.topology import mac
+from tests.support.saved import open_model
 
 
 class AppliedSource(CopiedSource):

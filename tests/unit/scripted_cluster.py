@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.modes import Mode
 from ko_tui.backend.access.source import ExecResult, PodRef
-from tests.screens.recorded import Recorded
+from tests.integration.screens.recorded import Recorded
 
 Script = Callable[[tuple[str, ...]], ExecResult | None]
 

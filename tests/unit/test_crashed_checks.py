@@ -23,8 +23,8 @@ from ko_tui.errors import ClusterError
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problems import assess
 from ko_tui.util.crash_log import crash_log_path
-from tests.crash_check import recording_crashes
-from tests.odd_values.demo import EditableDemo, run
+from tests.support.crash_check import recording_crashes
+from tests.support.odd_values.demo import EditableDemo, run
 
 PING = "trace default/client default/server icmp"
 TO_SERVICE = "trace default/client svc/default/web tcp 80"

@@ -1,9 +1,8 @@
-"""No check raises on values that a schema allows. ``python -m tests.odd_values`` tries more states."""
+"""No check raises on values that a schema allows. ``python -m tests.support.odd_values`` tries more states."""
 
 from __future__ import annotations
 
 from contextlib import closing
-from pathlib import Path
 
 import pytest
 
@@ -14,11 +13,12 @@ from ko_tui.backend.model.state.static_routes import unused_routes
 from ko_tui.backend.paths.trace.model import InvalidAddressError
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS
 from ko_tui.ovn.object_ref import ObjectRef
-from tests.odd_values.demo import COMMANDS, EditableDemo, run
-from tests.odd_values.edits import Edit
-from tests.odd_values.search import crashes, for_states
+from tests.support.folders import FIXTURES
+from tests.support.odd_values.demo import COMMANDS, EditableDemo, run
+from tests.support.odd_values.edits import Edit
+from tests.support.odd_values.search import crashes, for_states
 
-TWO_HOPS = Path(__file__).parents[1] / "fixtures" / "saved" / "two-next-hops-1.14.kosnap"
+TWO_HOPS = FIXTURES / "saved" / "two-next-hops-1.14.kosnap"
 
 
 @pytest.fixture(scope="module")

@@ -10,7 +10,7 @@ from ko_tui.backend.commands.inventory import pods
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.i18n import LANGUAGES, english, set_language, tr
 from ko_tui.ovn.explain.row_facts import RowFact, summarize
-from tests.changed_model import changed_model
+from tests.support.changed_model import changed_model
 
 
 def directions() -> tuple[str, str]:

@@ -4,7 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from tests.recordings import FOLDER, RELEASES, SUFFIX, flat_rows, load_cases, load_recordings, read_records
+from tests.support.recordings import (
+    FOLDER,
+    RELEASES,
+    SUFFIX,
+    flat_rows,
+    load_cases,
+    load_recordings,
+    read_records,
+)
 
 CASE_FILES = sorted(FOLDER.glob("cases/*.yaml"))
 

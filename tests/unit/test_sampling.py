@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.sampling import sampled
+from tests.support.sampling import sampled
 
 
 @pytest.mark.parametrize(("count", "every"), [(10, 3), (2, 5), (1, 4)])

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
-from tests.texts import PACKAGE, english_templates
+from tests.support.folders import ROOT
+from tests.support.texts import PACKAGE, english_templates
 
 # What is refused -> what to write instead.
 BANNED: dict[str, str] = {
@@ -78,5 +78,5 @@ def test_docstrings_and_comments_are_plain_english() -> None:
 
 def test_no_group_has_a_possessive_quantifier() -> None:
     """Use an atomic group instead. In Python 3.11.2 (Debian 12), a failed repetition keeps what it has consumed."""
-    paths = (Path(__file__).parents[2] / "ko_tui").rglob("*.py")
+    paths = (ROOT / "ko_tui").rglob("*.py")
     assert [path.name for path in paths if re.search(r"\)[*+?]\+", path.read_text())] == []

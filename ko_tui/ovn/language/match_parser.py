@@ -1,6 +1,6 @@
 """Parse OVN's match language into the tree of ``match``, by recursive descent and with OVN's own checks.
 
-Sources: ovn-sb(5), Logical_Flow match, and what OVN accepts and refuses (see tests/differential_language).
+Sources: ovn-sb(5), Logical_Flow match, and what OVN accepts and refuses (see tests/lab/differential/language).
 """
 
 from __future__ import annotations

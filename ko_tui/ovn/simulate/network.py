@@ -4,7 +4,7 @@
 addresses without their prefix, stops at the source NAT of gateway routers, does not swap the ports of a reset, does not
 answer router solicitations, and clears the flags between the pipelines of a datapath.
 Source: OVN's controller (lib/actions.c, controller/lflow.c, controller/physical.c) and Open vSwitch's conntrack,
-checked with real packets by ``tests/differential/real.py``.
+checked with real packets by ``tests/lab/differential/real.py``.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ from ko_tui.backend.network.control_plane import (
     unreached,
 )
 from ko_tui.backend.network.control_plane.raft_state import DISCONNECTED
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 
 NB = "OVN_Northbound"

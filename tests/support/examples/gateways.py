@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from functools import partial
-from pathlib import Path
 
 from ko_tui.backend.network.gateways import bfd, bgp, nat, routes, subnet_gateways, vips
 from ko_tui.backend.network.objects.readiness import NatUnready
-from tests.changed_rows import ChangedCluster
-from tests.startup_records import RECORDS
+from tests.support.changed_rows import ChangedCluster
+from tests.support.folders import FIXTURES
 from tests.support.problem_examples import Example, patched
+from tests.support.startup_records import RECORDS
 
-FIXTURES = Path(__file__).parents[2] / "fixtures"
 NODE = "kube-ovn-worker2"
 _OUT = "default/server 8.8.8.8 tcp 443"
 _MATCH = (

@@ -11,7 +11,7 @@ from ko_tui.backend.access.source import ExecResult, NotInSnapshotError
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.network.nodes import conditions, daemons, devices, logs, registration, tunnels
 from ko_tui.util.escaping import utc_time
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 
 NODE = "kube-ovn-worker2"

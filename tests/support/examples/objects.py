@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from ko_tui.backend.network.objects import deletions, events, readiness, references
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import LONG_AGO, Example, patched
 
 _DENIED = 'admission webhook "pod-ip-validating.kube-ovn.io" denied the request'

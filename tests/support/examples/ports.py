@@ -9,7 +9,7 @@ from typing import Any
 from ko_tui.backend.access.source import ExecResult
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.ports import binding, inside, interface, migration, rows
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 
 NODE = "kube-ovn-worker2"

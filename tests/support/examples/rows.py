@@ -45,7 +45,7 @@ from ko_tui.backend.network.subnets.rows.differences import (
     VpcRows,
 )
 from ko_tui.backend.network.subnets.rows.unowned import FormerRouter, ManualRow, OldRow, OrphanRow
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 from tests.support.row_changes import (
     POLICY,

@@ -10,7 +10,7 @@ from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
 from ko_tui.backend.network.services.load_balancer_pods import NoExternalAddress
 from ko_tui.backend.network.services.lost_endpoints import SelectorChanged
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 
 WEB = "default/web"

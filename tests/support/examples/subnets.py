@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example, patched
 
 POD = "default/web-1"

@@ -1,4 +1,4 @@
-"""What completion offers. tests/e2e/test_shell_completion.py presses Tab in real shells."""
+"""What completion offers. tests/integration/e2e/test_shell_completion.py presses Tab in real shells."""
 
 from __future__ import annotations
 

@@ -12,6 +12,7 @@ import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
 from ko_tui.cli.entry import main
+from tests.support.folders import ROOT
 
 Capture = pytest.CaptureFixture[str]
 
@@ -41,7 +42,7 @@ def test_each_finding_is_a_metric(capsys: Capture) -> None:
     }
     assert counts == Counter((finding["key"], finding["object"]) for finding in findings)
     assert metrics["ko_tui_status"][0].value == status > 0
-    alerts = (Path(__file__).parents[3] / "deploy/alerts.yaml").read_text()
+    alerts = (ROOT / "deploy/alerts.yaml").read_text()
     assert set(re.findall(r"ko_tui_\w+", alerts)) == metrics.keys()
 
 

@@ -18,8 +18,8 @@ from ko_tui.errors import UsageError
 from ko_tui.queries import QUERIES
 from ko_tui.query_loader import load_query
 from ko_tui.util.escaping import json_text
-from tests.saved import MODEL_FILE
 from tests.support.mcp_arguments import API
+from tests.support.saved import MODEL_FILE
 
 
 @pytest.mark.parametrize(

@@ -19,8 +19,8 @@ from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.render.endpoint import state_piece, state_rank
-from tests.changed_model import changed_model
-from tests.saved import ON_MODEL
+from tests.support.changed_model import changed_model
+from tests.support.saved import ON_MODEL
 
 
 def answer(capsys: pytest.CaptureFixture[str], line: str) -> tuple[int, Any]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shlex
-from pathlib import Path
 
 import pytest
 from jsonschema import Draft202012Validator
@@ -15,8 +14,9 @@ from ko_tui.cli.command_parser import CommandParser, parse_command
 from ko_tui.cli.help import overview
 from ko_tui.i18n import set_language
 from ko_tui.queries import QUERIES
+from tests.support.folders import ROOT
 
-RECORDED = sorted(Path(__file__).parents[2].glob("*/__snapshots__/test_outputs/*-en-json*"))
+RECORDED = sorted((ROOT / "tests").glob("**/__snapshots__/test_outputs/*-en-json*"))
 
 
 def test_every_command_is_in_one_group() -> None:

@@ -30,8 +30,8 @@ from ko_tui.render.page import Page
 from ko_tui.render.pods import render_pods
 from ko_tui.render.reach import reach_lines
 from ko_tui.render.status.health import render_status
-from tests.changed_model import changed_model
-from tests.texts import english_templates
+from tests.support.changed_model import changed_model
+from tests.support.texts import english_templates
 
 TERMINAL = Page(80)
 

@@ -10,8 +10,8 @@ import pytest
 
 from ko_tui.cli.entry import main
 from ko_tui.util.escaping import json_text
-from tests.changed_model import changed_model
-from tests.saved import ON_MODEL
+from tests.support.changed_model import changed_model
+from tests.support.saved import ON_MODEL
 
 HOSTILE = "ovn\x1b[2J\x9b2J\u202ecluster"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.source import RequestCancelledError
-from tests.changed_model import changed_model
+from tests.support.changed_model import changed_model
 
 
 def test_work_for_a_closed_session_is_cancelled() -> None:

@@ -18,7 +18,7 @@ from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.flows.logical import flow_counts
 from ko_tui.backend.model.flows.openflow import dump_flows
 from ko_tui.errors import KoError
-from tests.screens.recorded import NODES
+from tests.integration.screens.recorded import NODES
 from tests.unit.scripted_cluster import Scripted, scripted
 
 LARGE, SMALL = 1_680_000, 12_000  # cells

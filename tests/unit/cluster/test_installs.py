@@ -1,10 +1,10 @@
-"""Installs other than the chart's default, as tests/lab/kube_ovn/installs.py recorded them from Kube-OVN 1.16."""
+"""Installs other than the chart's default, as tests/support/lab/kube_ovn/installs.py recorded them from
+Kube-OVN 1.16."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
-from pathlib import Path
 
 import pytest
 
@@ -22,8 +22,9 @@ from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_whole_path
+from tests.support.folders import FIXTURES
 
-FOLDER = Path(__file__).parents[2] / "fixtures" / "real" / "installs"
+FOLDER = FIXTURES / "real" / "installs"
 Clusters = dict[str, Cluster]
 
 

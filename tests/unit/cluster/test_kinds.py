@@ -12,8 +12,8 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
-from tests.changed_rows import ChangedCluster
-from tests.recordings import load_crds
+from tests.support.changed_rows import ChangedCluster
+from tests.support.recordings import load_crds
 
 
 def test_null_fields_read_as_missing_fields() -> None:

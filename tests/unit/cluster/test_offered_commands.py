@@ -16,7 +16,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.ovn.ovsdb.writer import file_record
 from ko_tui.util.templates import fill
-from tests.saved import MODEL_FILE
+from tests.support.saved import MODEL_FILE
 
 HOSTILE = "-a'; touch x; $(touch y) `z` \"b\\\n&END"
 

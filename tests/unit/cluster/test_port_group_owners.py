@@ -24,7 +24,7 @@ from ko_tui.ovn.explain.objects import acl_name_object
 from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol
-from tests.recordings import FOLDER
+from tests.support.recordings import FOLDER
 
 DIGIT_POLICY = ObjectRef("NetworkPolicy", "1-only.dns", namespace="9lives")
 CLUSTER_POLICY = ObjectRef("ClusterNetworkPolicy", "canary-guard")

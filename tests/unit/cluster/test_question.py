@@ -10,7 +10,7 @@ import pytest
 from ko_tui.backend.access.cluster.cache import TtlCache
 from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.question import fresh_facts, question
-from tests.moved_clock import MovedClock
+from tests.support.moved_clock import MovedClock
 
 
 class Counter:

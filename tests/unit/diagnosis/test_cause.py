@@ -29,8 +29,8 @@ from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.trace_model import Stage
-from tests.saved import open_model
 from tests.support.policies import cluster_policy, network_policy, security_group
+from tests.support.saved import open_model
 
 SERVER = Peer("default/server", "10.16.0.11", "default", {"role": "web"}, {"team": "red"}, "TCP", "80")
 

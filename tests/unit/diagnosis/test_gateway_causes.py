@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -31,13 +30,14 @@ from ko_tui.backend.paths.trace.endpoint_selection import hashed_fields
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.output.listings import parse_groups
-from tests.changed_model import changed_model
-from tests.changed_rows import ChangedCluster
-from tests.saved import uncached
+from tests.support.changed_model import changed_model
+from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import row_differences, row_findings
+from tests.support.folders import FIXTURES
 from tests.support.policies import network_policy
+from tests.support.saved import uncached
 
-GROUPS = (Path(__file__).parents[2] / "fixtures" / "gateways" / "groups.txt").read_text()
+GROUPS = (FIXTURES / "gateways" / "groups.txt").read_text()
 NODE_GROUP = "ovn.default.kube.ovn.worker_ip4"
 
 

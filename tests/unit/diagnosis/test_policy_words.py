@@ -8,7 +8,7 @@ import pytest
 
 from ko_tui.cli.entry import main
 from ko_tui.ovn.simulate.policy_rules import describe_policy_rule
-from tests.saved import ON_MODEL
+from tests.support.saved import ON_MODEL
 
 
 @pytest.mark.parametrize(

@@ -36,8 +36,8 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace.stages import trace_lines
-from tests.changed_model import NO_NODE, Change, changed_model
-from tests.saved import MODEL_FILE, uncached
+from tests.support.changed_model import NO_NODE, Change, changed_model
+from tests.support.saved import MODEL_FILE, uncached
 
 GATEWAY = "cr-ovn-cluster-ovn-external"
 

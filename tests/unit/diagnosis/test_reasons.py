@@ -16,8 +16,8 @@ from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.ovn.simulate.random_choices import closest_simulation
 from ko_tui.ovn.verdict import Verdict
-from tests.saved import open_model
 from tests.support.recorded_traces import VERSIONS, asked, runs, simulator
+from tests.support.saved import open_model
 
 ICMP = "icmp4 {eth.dst <-> eth.src; };"
 

@@ -26,7 +26,7 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Outcome, Trace
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.verdict import Verdict
-from tests.changed_model import changed_model
+from tests.support.changed_model import changed_model
 
 
 def pod(name: str, number: int, node: str) -> Endpoint:

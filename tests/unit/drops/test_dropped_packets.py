@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import struct
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -21,10 +20,11 @@ from ko_tui.backend.commands.operations.temporary.drop_sampling import plan_samp
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.ovn.explain.objects import owner_label
-from tests.saved import uncached
-from tests.screens.recorded import kube, open_recorded, recording
+from tests.integration.screens.recorded import kube, open_recorded, recording
+from tests.support.folders import FIXTURES
+from tests.support.saved import uncached
 
-RECORDED = (Path(__file__).parents[2] / "fixtures/ipfix/ovs-3.1.bin").read_bytes()
+RECORDED = (FIXTURES / "ipfix/ovs-3.1.bin").read_bytes()
 """The output of a listener: the templates of one observation domain, and records of four."""
 
 

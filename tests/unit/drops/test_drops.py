@@ -44,8 +44,8 @@ from ko_tui.render.drops import PacketColumns, drop_lines, drops_lines
 from ko_tui.render.folding import folded
 from ko_tui.render.lines import plain
 from ko_tui.util.clock import now
-from tests.changed_model import changed_model
-from tests.saved import ON_MODEL, open_model, uncached
+from tests.support.changed_model import changed_model
+from tests.support.saved import ON_MODEL, open_model, uncached
 
 TABLES = """OFPST_TABLE reply (xid=0x2):
   table 0:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 from msgspec.structs import replace
 
@@ -18,9 +16,10 @@ from ko_tui.backend.commands.drops.query import DropsResult
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.render.drops import drops_lines, summary_line
 from ko_tui.render.lines import plain
-from tests.saved import open_model
+from tests.support.folders import FIXTURES
+from tests.support.saved import open_model
 
-RECORDED = Path(__file__).parents[2] / "fixtures" / "kernel_state"
+RECORDED = FIXTURES / "kernel_state"
 NODE = "kube-ovn-worker"
 
 

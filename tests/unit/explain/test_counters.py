@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.ovn.explain.logs import parse_messages
 from ko_tui.ovn.explain.state.model import ExplainedState
+from tests.support.folders import FIXTURES
 
-RECORDED = Path(__file__).parents[2] / "fixtures" / "kernel_state"
+RECORDED = FIXTURES / "kernel_state"
 KINDS = {
     "dpctl-show": "datapaths",
     "coverage-show": "coverage",

@@ -12,8 +12,9 @@ from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.state.model import ExplainedState
 from ko_tui.ovn.explain.state.outputs import EXPLAINERS, explain_state
+from tests.support.folders import FIXTURES
 
-STATES = Path(__file__).parents[2] / "fixtures" / "states"
+STATES = FIXTURES / "states"
 
 
 def explained(text: str) -> ExplainedState:

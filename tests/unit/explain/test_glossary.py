@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
 import pytest
 
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.glossary import look_up, term_names
 from ko_tui.ovn.versions import DEFAULT
-
-FIXTURES = Path(__file__).parents[2] / "fixtures"
+from tests.support.folders import FIXTURES
 
 
 def test_every_term_has_an_answer() -> None:

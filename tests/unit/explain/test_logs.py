@@ -19,7 +19,8 @@ from ko_tui.ovn.explain.state.outputs import explain_state
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.data_files import load_toml
-from tests.startup_records import RECORDS
+from tests.support.folders import FIXTURES
+from tests.support.startup_records import RECORDS
 
 CATALOGUE = load_toml(Path(catalogue.__file__).parent / "data" / "logs.toml")
 ENTRIES = {key: forms for entries in CATALOGUE.values() for key, forms in entries.items()}
@@ -29,7 +30,7 @@ HEADS = {
     "plain": "",
 }
 OVS = "2026-01-12T07:00:24.213Z|00033|"
-FILE = Path(__file__).parents[2] / "fixtures" / "logs.txt"  # words of the explanation, and a line of a report
+FILE = FIXTURES / "logs.txt"  # words of the explanation, and a line of a report
 REPORTS = [line.split("\t") for line in FILE.read_text().splitlines()]
 
 

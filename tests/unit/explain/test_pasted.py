@@ -7,7 +7,6 @@ import json
 import re
 import textwrap
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 
@@ -19,6 +18,7 @@ from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.pasted import as_printed
 from ko_tui.ovn.output.sections import diff_sides
 from ko_tui.ovn.verdict import Verdict
+from tests.support.folders import FIXTURES
 from tests.unit.explain_fixtures import traces
 
 NAMES = ("trace-svc-dns-udp", "trace-acl-np-ingress-drop")
@@ -121,7 +121,7 @@ def test_an_error_without_its_underline_does_not_end_the_packet(name: str) -> No
     assert told(explain_trace(parse(without_underlines(text)))) == told(explain_trace(parse(text)))
 
 
-STATES = Path(__file__).parents[2] / "fixtures" / "states"
+STATES = FIXTURES / "states"
 
 
 @pytest.mark.parametrize("width", [80, 120])

@@ -22,11 +22,12 @@ from ko_tui.ovn.output.sections import sections, shell_command
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
-from tests.changed_model import changed_model
-from tests.saved import ON_MODEL
+from tests.support.changed_model import changed_model
+from tests.support.folders import FIXTURES
+from tests.support.saved import ON_MODEL
 from tests.unit.explain_fixtures import traces
 
-PASTED = Path(__file__).parents[2] / "fixtures" / "pasted"
+PASTED = FIXTURES / "pasted"
 Explain = Callable[..., str]
 
 

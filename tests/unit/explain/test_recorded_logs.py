@@ -7,8 +7,8 @@ from collections.abc import Iterable
 import pytest
 
 from ko_tui.ovn.explain.logs import LogMessage, parse_messages
-from tests.causes.files import RECORD
-from tests.recordings import FOLDER, RELEASES, SUFFIX, read_records
+from tests.support.causes.files import RECORD
+from tests.support.recordings import FOLDER, RELEASES, SUFFIX, read_records
 
 
 def problems(lines: Iterable[str]) -> list[LogMessage]:

@@ -10,8 +10,8 @@ import pytest
 from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
+from tests.support.folders import FIXTURES
 
-FIXTURES = Path(__file__).parents[2] / "fixtures"
 # Each text follows a line "=== WANTED ~ UNWANTED" with patterns for its explanation.
 REPORTS = [part.split("\n", 1) for part in (FIXTURES / "pasted_reports.txt").read_text().split("=== ")[1:]]
 

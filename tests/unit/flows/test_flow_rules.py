@@ -42,9 +42,9 @@ from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.lines import plain
 from ko_tui.screens.flows.loaded_flows import load_flows
 from ko_tui.screens.flows.logical_filter import FlowSearch, flow_test
-from tests.saved import open_model
+from tests.support.folders import FIXTURES
+from tests.support.saved import open_model
 
-FIXTURES = Path(__file__).parents[2] / "fixtures"
 SNAPSHOTS = [Path(demo_path()), *sorted(FIXTURES.rglob("*.kosnap"))]
 WIDTH = 53  # cells of a row in a terminal of 80 columns
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -17,9 +16,10 @@ from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
 from ko_tui.backend.commands.follow.unchecked import FAILED_READ, NO_NFT, collecting_unchecked, failed_read
 from ko_tui.backend.model.finding import Finding
+from tests.support.folders import FIXTURES
 from tests.support.followed_paths import Node
 
-FIXTURES = Path(__file__).parents[2] / "fixtures" / "firewall"
+FOLDER = FIXTURES / "firewall"
 FILTER = "iptables-nft-save -c -t filter"
 
 
@@ -43,7 +43,7 @@ def drops_with(fixture: str, more_rules: str = "") -> KernelDrops:
         "iptables-nft-save -c -t mangle",
     )
     node = NodeWithoutNft(
-        {**dict.fromkeys(empty, ""), FILTER: (FIXTURES / f"{fixture}.txt").read_text() + more_rules}
+        {**dict.fromkeys(empty, ""), FILTER: (FOLDER / f"{fixture}.txt").read_text() + more_rules}
     )
     return KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}, before={"b": {}})
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.commands.follow.query import follow_result
-from tests.faults.kernel_table import FAULTS, HEALTHY
-from tests.faults.making import Fault, found, problem
-from tests.faults.recording import Recording
-from tests.faults.replay import ReplayedSource, replayed_session
+from tests.support.faults.kernel_table import FAULTS, HEALTHY
+from tests.support.faults.making import Fault, found, problem
+from tests.support.faults.recording import Recording
+from tests.support.faults.replay import ReplayedSource, replayed_session
 
 # What explains the table of counts.
 ALSO_SHOWN = {

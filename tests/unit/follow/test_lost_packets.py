@@ -43,10 +43,10 @@ from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
-from tests.changed_rows import ChangedCluster
-from tests.saved import open_model
+from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
 from tests.support.followed_paths import CLIENT, ECHO_REQUEST, RECEIVED, SENT, SERVER, Node, loss_of, way
+from tests.support.saved import open_model
 from tests.unit.network.questions import fail_commands, make
 
 

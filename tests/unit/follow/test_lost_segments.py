@@ -18,8 +18,8 @@ from ko_tui.backend.commands.follow.segments import is_full_speed
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain
-from tests.saved import open_model
 from tests.support.followed_paths import CLIENT, SERVER, loss_of, way
+from tests.support.saved import open_model
 
 Segment = tuple[int, int, int]  # IP identification, sequence, bytes of data
 SYN, ACK = 0x02, 0x10

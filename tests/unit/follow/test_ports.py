@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import closing
-from pathlib import Path
 
 import pytest
 
@@ -23,10 +22,11 @@ from ko_tui.backend.commands.follow.ports import (
     check_skipped_filters,
 )
 from ko_tui.backend.model.state.routes import Link, parse_links
-from tests.saved import open_model
+from tests.support.folders import FIXTURES
 from tests.support.followed_paths import Node, way
+from tests.support.saved import open_model
 
-FIXTURES = Path(__file__).parents[2] / "fixtures" / "tc"
+FOLDER = FIXTURES / "tc"
 V1 = CapturePoint("pod", "a", "default/client", "v1")
 V2 = CapturePoint("pod", "a", "default/web-0", "v2")
 
@@ -40,7 +40,7 @@ def session() -> Iterator[Cluster]:
 def evidence_of(
     fixture: str, *, dropped_before: int = 0, master: str = "ovs-system", mtu: int = 1400
 ) -> LossEvidence:
-    qdiscs, ingress, egress = re.split(r"# \w+\n", (FIXTURES / f"{fixture}.txt").read_text())
+    qdiscs, ingress, egress = re.split(r"# \w+\n", (FOLDER / f"{fixture}.txt").read_text())
     earlier = re.sub(r"dropped [1-9]\d*", f"dropped {dropped_before}", qdiscs)
     node = Node({"tc -s qdisc show": earlier})
     kernel = Kernel("a", "a", node.ovs("a"))

@@ -13,7 +13,6 @@ from base64 import b64decode
 from collections.abc import Iterator, Sequence
 from functools import cache
 from math import inf
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -40,15 +39,15 @@ from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import ClusterError
 from ko_tui.render.follow import point_lines
 from ko_tui.render.lines import plain
-from tests.saved import open_model
+from tests.support.folders import FIXTURES
 from tests.support.followed_paths import ECHO_REQUEST, Node
+from tests.support.saved import open_model
 
 PODS = {
     "a": CapturePoint("pod", "a", "default/client", "pod_h"),
     "b": CapturePoint("pod", "b", "default/web-0", "pod_h"),
 }
 GENEVE = "genev_sys_6081"
-FIXTURES = Path(__file__).parents[2] / "fixtures"
 
 
 @cache

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shlex
-from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -18,8 +17,9 @@ from ko_tui.backend.access.guard.tables import DROPPING, FIXED, find_fixed
 from ko_tui.backend.commands.capture.tcpdump import CaptureRequest
 from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS
 from ko_tui.errors import PolicyRefusal
+from tests.support.folders import FIXTURES
 
-CORPUS = Path(__file__).parents[2] / "fixtures" / "policy"
+CORPUS = FIXTURES / "policy"
 
 
 def corpus(name: str) -> list[tuple[str, ...]]:

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.runner import CommandRunner
 from ko_tui.backend.access.guard.modes import Mode
 from ko_tui.backend.access.source import PodRef
 from ko_tui.errors import PolicyRefusal
-from tests import exec_check
+from tests.support import exec_check
 from tests.unit.scripted_cluster import scripted
 
 POD = PodRef("kube-system", "ovn-central-0", "ovn-central")

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import shlex
-from pathlib import Path
 
 import celpy
 import pytest
@@ -23,8 +22,9 @@ from ko_tui.backend.access.guard.rbac import PROFILES, Profile, cel_string, rbac
 from ko_tui.backend.access.guard.tables import SMALL_READS
 from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
 from ko_tui.cli.entry import main
-from tests.lab.api.admission import Admission
 from tests.support.admission import ALLOWED, CAPTURER, QUERY, READER, REFUSED, policies
+from tests.support.folders import ROOT
+from tests.support.lab.api.admission import Admission
 
 __all__ = ["policies"]
 
@@ -164,7 +164,7 @@ def test_names_and_groups_can_be_chosen(capsys: pytest.CaptureFixture[str]) -> N
 @pytest.mark.parametrize("profile", PROFILES)
 def test_the_files_in_deploy_are_what_the_command_prints(profile: Profile) -> None:
     """After a change of the lists: ``ko-tui rbac --PROFILE > deploy/rbac-PROFILE.yaml``."""
-    kept = Path(__file__).parents[3] / "deploy" / f"rbac-{profile}.yaml"
+    kept = ROOT / "deploy" / f"rbac-{profile}.yaml"
     assert kept.read_text() == rbac_yaml(profile)
 
 

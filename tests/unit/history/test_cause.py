@@ -12,7 +12,7 @@ from ko_tui.backend.commands.history.cause import with_pods_first
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.ovn.explain.changes import find_possible_causes
 from ko_tui.ovn.explain.history_rows import no_rules
-from tests.recordings import FOLDER
+from tests.support.recordings import FOLDER
 
 
 def test_a_pod_that_moves_to_another_security_group_is_named_with_both() -> None:

@@ -15,7 +15,7 @@ from ko_tui.backend.commands.history.replay import trace_on_state
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.simulate.simulator import Simulator
-from tests.changed_model import changed_model
+from tests.support.changed_model import changed_model
 
 
 @pytest.mark.parametrize(("tag", "works"), [(100, True), (101, None), (102, False)])

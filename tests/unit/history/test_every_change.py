@@ -23,7 +23,7 @@ from ko_tui.ovn.explain.southbound_changes import (
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.schema import ColumnType
-from tests.recordings import FOLDER
+from tests.support.recordings import FOLDER
 
 NONE: list[Any] = ["set", []]
 

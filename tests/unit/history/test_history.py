@@ -29,8 +29,8 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.util.escaping import utc_time
-from tests.saved import ON_MODEL, open_model
 from tests.support.history import history, recorded, rewritten
+from tests.support.saved import ON_MODEL, open_model
 
 SERVICES = {"10.96.0.100": ObjectRef("Service", "web", namespace="default")}
 

@@ -14,7 +14,7 @@ from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.explain.traffic import describe_traffic
 from ko_tui.render.history.log import change_line
 from ko_tui.render.lines import plain
-from tests.recordings import FOLDER
+from tests.support.recordings import FOLDER
 
 
 @pytest.fixture(scope="module")

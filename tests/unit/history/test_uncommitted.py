@@ -14,10 +14,11 @@ from ko_tui.backend.model.database_log.files import LogFile, fetch_log
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.growing_log import read_start
-from tests.saved import open_model
+from tests.support.folders import FIXTURES
+from tests.support.saved import open_model
 from tests.unit.restore_model import record, rows_of, uuid
 
-PENDING = Path(__file__).parents[2] / "fixtures" / "raft" / "pending.db"
+PENDING = FIXTURES / "raft" / "pending.db"
 REPLACED = PENDING.with_name("replaced.db")
 by_file = pytest.mark.parametrize(("file", "is_pending"), [(PENDING, True), (REPLACED, False)])
 

@@ -18,8 +18,8 @@ from ko_tui.cli.entry import main
 from ko_tui.i18n import set_language
 from ko_tui.render.lines import plain
 from ko_tui.render.network_map import entry_key, map_lines, map_rows
-from tests.changed_model import NO_NODE, changed_model
-from tests.saved import ON_MODEL
+from tests.support.changed_model import NO_NODE, changed_model
+from tests.support.saved import ON_MODEL
 
 
 def made(name: str, spec: dict[str, Any], **status: Any) -> KubeObject:

@@ -25,8 +25,8 @@ from ko_tui.backend.network.ports.subject import Port
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problems import assess
-from tests.saved import open_model
 from tests.support.model_session import model
+from tests.support.saved import open_model
 
 __all__ = ["model"]
 

@@ -17,8 +17,8 @@ from ko_tui.backend.commands.inventory.whois import whois
 from ko_tui.cli.entry import main
 from ko_tui.render.lines import plain
 from ko_tui.render.whois import whois_lines
-from tests.changed_model import changed_model
-from tests.saved import ON_MODEL
+from tests.support.changed_model import changed_model
+from tests.support.saved import ON_MODEL
 
 
 def made(name: str, spec: dict[str, Any], namespace: str = "", **status: Any) -> KubeObject:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 
 
 @pytest.fixture(scope="module")

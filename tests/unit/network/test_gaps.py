@@ -9,7 +9,7 @@ from ko_tui.backend.commands.inventory.pods import Pods
 from ko_tui.backend.commands.reach.reach_query import ReachQuery
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.network.services.backends import slices_of
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 
 
 def test_refused_node_gives_no_tick(cluster: ChangedCluster) -> None:

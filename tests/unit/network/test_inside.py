@@ -17,7 +17,7 @@ from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import ClusterError
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
 from tests.unit.made_faults import overlaid
 from tests.unit.network.questions import (

@@ -25,9 +25,9 @@ from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words
-from tests.changed_rows import ChangedCluster
-from tests.saved import uncached
+from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
+from tests.support.saved import uncached
 
 EXAMPLES = all_examples()
 ONLY_LIVE = {"clock.skew", "restore.stopped"}  # no saved cluster has these; see the lab tests

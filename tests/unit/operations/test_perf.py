@@ -17,8 +17,9 @@ from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.render.lines import plain
 from ko_tui.render.perf import result_lines
+from tests.support.folders import FIXTURES
 
-RECORDED = Path(__file__).parents[2] / "fixtures" / "perf"
+RECORDED = FIXTURES / "perf"
 
 
 def said(name: str) -> str:

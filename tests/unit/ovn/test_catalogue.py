@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from pathlib import Path
 
 import pytest
 
@@ -18,8 +17,9 @@ from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language import symbols
 from ko_tui.ovn.language.action_forms import ALL_FORMS
 from ko_tui.ovn.versions import KNOWN, nearest
-from tests.texts import translated_texts
-from tests.unit.explain_fixtures import FIXTURES, table_rows
+from tests.support.folders import FIXTURES, ROOT
+from tests.support.texts import translated_texts
+from tests.unit.explain_fixtures import table_rows
 
 MACRO = re.compile(r"(?:x{0,2}reg\d+|flags)(?:\[[\d.]+\])?")
 
@@ -190,7 +190,7 @@ def test_openflow_tables_are_named():
 
 
 def test_the_page_is_current():
-    page = Path(__file__).parents[3] / "docs" / "ovn-for-humans.md"
+    page = ROOT / "docs" / "ovn-for-humans.md"
     assert page.read_text(encoding="utf-8") == document()
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import lzma
 from functools import cache
-from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -13,8 +12,9 @@ from hypothesis import strategies as st
 
 from ko_tui.ovn.output.datapath_flows import output_ports, parse_dump, parse_flow
 from ko_tui.ovn.ovs_flow import split_actions
+from tests.support.folders import FIXTURES
 
-FIXTURE = Path(__file__).parents[2] / "fixtures" / "openflow" / "datapath.jsonl.xz"
+FIXTURE = FIXTURES / "openflow" / "datapath.jsonl.xz"
 
 
 @cache

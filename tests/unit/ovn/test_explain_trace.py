@@ -17,8 +17,9 @@ from ko_tui.ovn.explain.to_json import to_json
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.ovn_trace import parse
-from tests.texts import translated_texts
-from tests.unit.explain_fixtures import FIXTURES, VERSIONS, traces
+from tests.support.folders import FIXTURES
+from tests.support.texts import translated_texts
+from tests.unit.explain_fixtures import VERSIONS, traces
 
 
 def explained(name, version="25.03.3", **options):

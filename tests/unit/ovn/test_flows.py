@@ -5,21 +5,21 @@ from __future__ import annotations
 import lzma
 import re
 from functools import cache
-from pathlib import Path
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ko_tui.ovn.output.lflow_list import FlowStore
+from tests.support.folders import FIXTURES
 
-FIXTURES = Path(__file__).parents[2] / "fixtures" / "flows"
-NAMES = sorted(p.name for p in FIXTURES.glob("2*.xz"))
+FOLDER = FIXTURES / "flows"
+NAMES = sorted(p.name for p in FOLDER.glob("2*.xz"))
 
 
 @cache
 def recorded(name: str) -> bytes:
-    return lzma.decompress((FIXTURES / name).read_bytes())
+    return lzma.decompress((FOLDER / name).read_bytes())
 
 
 def load(text: bytes, size: int) -> FlowStore:

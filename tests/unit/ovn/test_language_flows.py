@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import get_args
 
 import pytest
 
 from ko_tui.ovn.language import action_parser, actions, match_parser
 from ko_tui.ovn.versions import OvnVersion
+from tests.support.folders import FIXTURES
 
-FIXTURES = Path(__file__).parents[2] / "fixtures" / "language"
+FOLDER = FIXTURES / "language"
 Flow = tuple[actions.Pipeline, int, str, str]
 
 
 def flows(version: str) -> list[Flow]:
     rows = []
-    for line in (FIXTURES / f"flows-{version}.tsv").read_text().splitlines():
+    for line in (FOLDER / f"flows-{version}.tsv").read_text().splitlines():
         pipeline, table, match, action = line.split("\t")
         rows.append(("egress" if pipeline == "egress" else "ingress", int(table), match, action))
     return rows

@@ -10,8 +10,8 @@ from ko_tui.ovn.language import action_parser, actions, match_parser
 from ko_tui.ovn.language.arguments import ActionError
 from ko_tui.ovn.language.symbols import table
 from ko_tui.ovn.versions import KNOWN, OvnVersion
-from tests.differential_language.generate import Generator
-from tests.differential_language.samples import NOISE, TEMPLATES
+from tests.lab.differential.language.generate import Generator
+from tests.lab.differential.language.samples import NOISE, TEMPLATES
 
 words = st.sampled_from([*NOISE, *table("26.03"), *TEMPLATES])
 noisy = st.one_of(

@@ -13,8 +13,9 @@ import pytest
 
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.simulator import Simulator
+from tests.support.folders import FIXTURES
 
-FILES = sorted((Path(__file__).parents[2] / "fixtures" / "simulate").glob("microflows-*.json.xz"))
+FILES = sorted((FIXTURES / "simulate").glob("microflows-*.json.xz"))
 # A negated predicate of another protocol holds, which ovn-trace does not see.
 # OVN 25.03.0 lacks flags.network_id; the symbol table is that of a later 25.03.
 ONLY_WE_ACCEPT = re.compile(

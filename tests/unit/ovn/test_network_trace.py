@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
 from ko_tui.backend.paths.trace.request import parse_line
@@ -12,9 +10,10 @@ from ko_tui.cli.entry import main
 from ko_tui.cli.messages import confirm
 from ko_tui.i18n import set_language, tr
 from ko_tui.ovn.verdict import Verdict
-from tests.saved import ON_MODEL, open_model
+from tests.support.folders import FIXTURES
+from tests.support.saved import ON_MODEL, open_model
 
-DATABASES = Path(__file__).parents[2] / "fixtures" / "southbound"
+DATABASES = FIXTURES / "southbound"
 PACKET = (
     'inport == "a" && eth.src == 0a:00:00:00:00:01 && eth.dst == 0a:00:00:00:00:02 && ip4.src == 10.0.0.1 && '
     "ip4.dst == 10.0.0.2 && ip.ttl == 64 && tcp.dst == 80"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gzip
-from pathlib import Path
 
 import pytest
 
@@ -17,10 +16,11 @@ from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
-from tests.changed_model import Change, changed_model
-from tests.saved import uncached
+from tests.support.changed_model import Change, changed_model
+from tests.support.folders import FIXTURES
+from tests.support.saved import uncached
 
-CT_TRANSLATION = Path(__file__).parents[2] / "fixtures" / "southbound" / "acl-ct-translation-26.09.db.gz"
+CT_TRANSLATION = FIXTURES / "southbound" / "acl-ct-translation-26.09.db.gz"
 
 
 def on_release(release: str, *changes: Change) -> Cluster:

@@ -6,7 +6,6 @@ import json
 import lzma
 import re
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -28,19 +27,20 @@ from ko_tui.ovn.output.dump_flows import OpenFlow, decode, parse_dump, parse_lin
 from ko_tui.ovn.output.lflow_list import parse_flows
 from ko_tui.ovn.output.ofproto_trace import OfVerdict, parse
 from ko_tui.ovn.ovs_flow import split_actions
-from tests.rendered import holds_lookups
+from tests.support.folders import FIXTURES
+from tests.support.rendered import holds_lookups
 
-FIXTURES = Path(__file__).parents[2] / "fixtures" / "openflow"
+FOLDER = FIXTURES / "openflow"
 
 
 def traces() -> list[dict[str, str]]:
-    with lzma.open(FIXTURES / "ofproto-trace.jsonl.xz", "rt") as lines:
+    with lzma.open(FOLDER / "ofproto-trace.jsonl.xz", "rt") as lines:
         return [json.loads(line) for line in lines]
 
 
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
 def test_every_line_of_a_dump(version: str) -> None:
-    text = lzma.decompress((FIXTURES / f"dump-flows-{version}.xz").read_bytes()).decode()
+    text = lzma.decompress((FOLDER / f"dump-flows-{version}.xz").read_bytes()).decode()
     flows = list(parse_dump(text))
     assert len(flows) == sum("actions=" in line for line in text.splitlines()) > 300
     assert all(f.known and f.actions and len(f.cookie) == 8 for f in flows)
@@ -80,7 +80,7 @@ def as_26_09(table: int) -> int:
 
 
 def test_the_release_of_a_dump_is_recognized_or_said_to_be_unknown() -> None:
-    text = lzma.decompress((FIXTURES / "dump-flows-25.03.3.xz").read_bytes()).decode()
+    text = lzma.decompress((FOLDER / "dump-flows-25.03.3.xz").read_bytes()).decode()
     assert release_by_exits(parse_dump(text)) == "25.03"
     newer = renumbered(text, as_26_09)
     assert release_by_exits(parse_dump(newer)) == "26.09"
@@ -103,11 +103,11 @@ def test_the_tables_of_a_node_are_known_by_the_stages_in_them() -> None:
 
 
 def test_tables_are_named_by_their_cookies() -> None:
-    printed = lzma.decompress((FIXTURES.parent / "flows" / "25.03.3-uuid.xz").read_bytes()).decode()
+    printed = lzma.decompress((FOLDER.parent / "flows" / "25.03.3-uuid.xz").read_bytes()).decode()
     logical = list(parse_flows(printed))
     version = infer_version((flow.stage, flow.table) for flow in logical)
     assert version == "25.03"
-    flows = list(parse_dump(lzma.decompress((FIXTURES / "dump-flows-25.03.3.xz").read_bytes()).decode()))
+    flows = list(parse_dump(lzma.decompress((FOLDER / "dump-flows-25.03.3.xz").read_bytes()).decode()))
     dump = NodeFlows(tuple(flows), 0, {flow.uuid: (flow.stage, flow.match) for flow in logical}, version)
     named = {stage_of(dump, flow): flow.table for flow in flows}
     assert (named["lr_in_admission"], named["ls_in_check_port_sec"], named["ls_out_lookup_fdb"]) == (8, 8, 45)
@@ -219,7 +219,7 @@ def test_the_tables_tell_a_switch_from_a_router() -> None:
 
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
 def test_a_dump_tells_its_release(version: str) -> None:
-    text = lzma.decompress((FIXTURES / f"dump-flows-{version}.xz").read_bytes()).decode()
+    text = lzma.decompress((FOLDER / f"dump-flows-{version}.xz").read_bytes()).decode()
     assert release_by_exits(parse_dump(text)) == version[:5]
 
 
@@ -275,7 +275,7 @@ def test_translations_by_conntrack_are_told(actions: str, said: list[str]) -> No
 
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
 def test_every_recorded_action_has_words(version: str) -> None:
-    text = lzma.decompress((FIXTURES / f"dump-flows-{version}.xz").read_bytes()).decode()
+    text = lzma.decompress((FOLDER / f"dump-flows-{version}.xz").read_bytes()).decode()
     for flow in parse_dump(text):
         raw = set(split_actions(flow.actions)) - {"drop"}
         assert raw.isdisjoint(describe_actions(flow.actions)), flow.actions

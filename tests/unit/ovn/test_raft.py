@@ -5,14 +5,14 @@ from __future__ import annotations
 import json
 import lzma
 from collections import Counter
-from pathlib import Path
 
 from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status, quorum
+from tests.support.folders import FIXTURES
 
-FIXTURE = Path(__file__).parents[2] / "fixtures" / "raft" / "cluster-status.jsonl.xz"
+FIXTURE = FIXTURES / "raft" / "cluster-status.jsonl.xz"
 
 
 def statuses() -> dict[str, RaftStatus]:

@@ -14,7 +14,8 @@ from ko_tui.ovn.explain.match import MatchContext, match_sentence
 from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.object_ref import ObjectRef
-from tests.unit.explain_fixtures import FIXTURES, lflow_lists
+from tests.support.folders import FIXTURES
+from tests.unit.explain_fixtures import lflow_lists
 
 MATCHES = [
     ("", "tcp.flags == 0x12", "Exactly syn|ack is set in the TCP flags"),

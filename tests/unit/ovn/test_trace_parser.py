@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import lzma
 from functools import cache
-from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -14,19 +13,20 @@ from hypothesis import strategies as st
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Block, TraceLine
 from ko_tui.ovn.verdict import Verdict
-from tests.rendered import holds_lines
+from tests.support.folders import FIXTURES
+from tests.support.rendered import holds_lines
 
-FIXTURES = Path(__file__).parents[2] / "fixtures" / "traces"
+FOLDER = FIXTURES / "traces"
 VERSIONS = ("22.03.8", "25.03.3")
 
 
 @cache
 def traces(version: str) -> dict[str, str]:
-    with lzma.open(FIXTURES / f"{version}.jsonl.xz", "rt") as lines:
+    with lzma.open(FOLDER / f"{version}.jsonl.xz", "rt") as lines:
         return {(row := json.loads(line))["id"]: row["stdout"] for line in lines}
 
 
-VERDICTS = [line.split("\t") for line in (FIXTURES / "verdicts.tsv").read_text().splitlines()]
+VERDICTS = [line.split("\t") for line in (FOLDER / "verdicts.tsv").read_text().splitlines()]
 
 
 @pytest.mark.parametrize("version", VERSIONS)
@@ -98,7 +98,7 @@ def test_a_branch_that_leads_into_a_router_is_not_dropped_on_the_way(version: st
 def test_what_was_pasted_with_a_trace_changes_nothing(name: str) -> None:
     """The whole output of kubectl ko trace: the shell's echo of each command, and an ofproto/trace behind."""
     text = traces("25.03.3")[name]
-    with lzma.open(FIXTURES.parent / "openflow" / "ofproto-trace.jsonl.xz", "rt") as lines:
+    with lzma.open(FOLDER.parent / "openflow" / "ofproto-trace.jsonl.xz", "rt") as lines:
         openflow = json.loads(next(lines))["stdout"]
     pasted = (
         "Using the logical gateway mac address as destination\n+ kubectl exec ovn-central-0 -- ovn-trace x y\n"

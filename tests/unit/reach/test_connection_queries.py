@@ -16,7 +16,7 @@ from ko_tui.backend.commands.what_if.what_if_query import WhatIf
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.paths.reach.baseline import make_baseline
 from ko_tui.errors import UsageError
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 TESTS = '[[test]]\nto = "prod/api-6b9f7 tcp 80"\nallow = ["default/client", "default/server"]'
 REFUSED = "{kind: NetworkPolicy, metadata: {name: a}, spec: {podSelector: {}, policyTypes: [Both]}}"

@@ -23,8 +23,8 @@ from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.render.connectivity import failure_sentences
-from tests.changed_model import changed_model
-from tests.saved import ON_MODEL, open_model
+from tests.support.changed_model import changed_model
+from tests.support.saved import ON_MODEL, open_model
 
 POLICY = """
 [[test]]

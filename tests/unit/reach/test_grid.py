@@ -13,7 +13,7 @@ from ko_tui.backend.paths.reach.grid import GridColumn, grid_targets, group_name
 from ko_tui.cli.entry import main
 from ko_tui.render.grid import cell_piece, grid_csv, grid_lines
 from ko_tui.render.lines import plain
-from tests.saved import ON_MODEL, open_model
+from tests.support.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")

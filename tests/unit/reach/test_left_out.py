@@ -35,7 +35,7 @@ from ko_tui.backend.paths.reach.connectivity import watched_results
 from ko_tui.errors import ClusterError
 from ko_tui.render.grid import cell_piece
 from ko_tui.render.status.problems import network_tests_finding
-from tests.changed_model import changed_model
+from tests.support.changed_model import changed_model
 
 TO_SERVER = "[[test]]\nto = 'default/server icmp'\nallow = 'default/client'\n"
 TO_WEB = "[[test]]\nto = 'default/web-0 icmp'\nallow = 'default/client'\n"

@@ -22,8 +22,8 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
-from tests.changed_model import Change, changed_model
-from tests.saved import ON_MODEL, open_model
+from tests.support.changed_model import Change, changed_model
+from tests.support.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")

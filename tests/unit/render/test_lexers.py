@@ -9,7 +9,8 @@ from pygments.lexers import get_lexer_by_name
 from pygments.token import Error, Generic, Keyword, Name, String, Token
 
 from ko_tui.render.lexers import OpenFlowLexer, OvnActionLexer, OvnFlowLexer, OvnMatchLexer, OvnTraceLexer
-from tests.unit.explain_fixtures import FIXTURES, VERSIONS, lflow_lists, openflow, traces
+from tests.support.folders import FIXTURES
+from tests.unit.explain_fixtures import VERSIONS, lflow_lists, openflow, traces
 
 LEXERS = [OvnMatchLexer, OvnActionLexer, OvnFlowLexer, OvnTraceLexer, OpenFlowLexer]
 

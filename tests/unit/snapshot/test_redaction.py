@@ -30,12 +30,12 @@ from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.ovn.ovsdb.writer import file_record, standalone_file
 from ko_tui.util.files import state_path
-from tests.outputs.commands import TEXT_ONLY, WITH_JSON
-from tests.outputs.recording import INPUTS
-from tests.recordings import FOLDER, RELEASES, load_recordings
-from tests.redaction import PLANTED, all_text, leaks, redact, translated, verdicts
-from tests.replay.replay import Step
-from tests.replay.steps import settled_states
+from tests.support.recordings import FOLDER, RELEASES, load_recordings
+from tests.support.redaction import PLANTED, all_text, leaks, redact, translated, verdicts
+from tests.support.replay.replay import Step
+from tests.support.replay.steps import settled_states
+from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON
+from tests.unit.outputs.recording import INPUTS
 
 SNAPSHOTS = sorted(FOLDER.parent.rglob("*.kosnap"))
 LINES = {name: f"{line} --json" for name, line in WITH_JSON.items()} | TEXT_ONLY

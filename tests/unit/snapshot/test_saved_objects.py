@@ -12,7 +12,7 @@ from ko_tui.backend.commands.snapshot.save import _Saver, _to_save
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.network.subnets.manifests import applied_subnets
-from tests.changed_model import changed_model
+from tests.support.changed_model import changed_model
 
 MESSAGE = "failed hunter2"
 

@@ -20,8 +20,8 @@ from ko_tui.backend.commands.operations.backup import backup
 from ko_tui.backend.model.state.daemon_logs import read_daemon_logs
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError, UsageError
-from tests.saved import MODEL_FILE, ON_MODEL
 from tests.support.recorded_traces import member
+from tests.support.saved import MODEL_FILE, ON_MODEL
 
 
 def test_a_database_file_alone_is_a_source(tmp_path: Path) -> None:

@@ -17,8 +17,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
-from tests.changed_rows import REAL_FILE
-from tests.saved import uncached
+from tests.support.changed_rows import REAL_FILE
+from tests.support.saved import uncached
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from ko_tui.catalog import read_texts, texts_by_key
 from ko_tui.i18n import tr
 from ko_tui.render.lines import plain
 from ko_tui.render.report import report_lines
-from tests.texts import PACKAGE
+from tests.support.texts import PACKAGE
 
 CHECKS = read_texts("checks")
 Assigned = dict[str, list[ast.expr]]

@@ -30,10 +30,10 @@ from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time
-from tests.changed_model import NO_NODE, changed_model
-from tests.changed_rows import ChangedCluster
-from tests.recordings import FOLDER
+from tests.support.changed_model import NO_NODE, changed_model
+from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import row_differences
+from tests.support.recordings import FOLDER
 
 DNS_PODS = ("coredns-7d9c4-abcde.kube-system", "coredns-7d9c4-fghij.kube-system")
 DNS_POD = "kube-system/coredns-1"

@@ -9,8 +9,8 @@ import pytest
 from ko_tui.backend.commands.operations import database_query
 from ko_tui.backend.network.control_plane import central
 from ko_tui.cli.entry import main
-from tests.saved import ON_MODEL
 from tests.support.raft_states import recorded_members
+from tests.support.saved import ON_MODEL
 
 LOST = "OVN_Northbound has lost quorum"
 

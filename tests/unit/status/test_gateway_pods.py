@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import json
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -23,9 +22,10 @@ from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.network.services.load_balancer_pods import check_external_address
 from ko_tui.ovn.output.nat_rules import NatPacket
-from tests.recorded_objects import LATER, ObjectSource, cluster_of
+from tests.support.folders import FIXTURES
+from tests.support.recorded_objects import LATER, ObjectSource, cluster_of
 
-FOLDER = Path(__file__).parents[2] / "fixtures" / "gateways"
+FOLDER = FIXTURES / "gateways"
 OBJECTS = json.loads((FOLDER / "objects.json").read_text())
 EIPS = ["IptablesEIP eipf", "IptablesEIP eips01"]
 DNAT, FIP, SNAT = "IptablesDnatRule dnat01", "IptablesFIPRule fip", "IptablesSnatRule snat01"

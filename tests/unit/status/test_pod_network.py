@@ -1,4 +1,4 @@
-"""Why a pod has no network, on the saved cluster that comes with ko-tui; tests/lab_tests/test_why.py has the steps."""
+"""Why a pod has no network, on the saved cluster that comes with ko-tui; tests/lab/test_why.py has the steps."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from ko_tui.backend.network.ports.binding import NeverPlugged
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.state.outputs import explain_state
-from tests.changed_model import NO_NODE, Change, changed_model
-from tests.saved import ON_MODEL
+from tests.support.changed_model import NO_NODE, Change, changed_model
+from tests.support.saved import ON_MODEL
 
 SANDBOX = (
     "Failed to create pod sandbox: rpc error: code = Unknown desc = failed to setup network for sandbox "

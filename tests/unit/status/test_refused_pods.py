@@ -20,9 +20,9 @@ from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.model.finding import PASSED, Severity
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.state.pod_messages import failed_attempt
-from tests.causes.files import RECORD, SNAPSHOT
-from tests.causes.pods import PODS, RefusedPod
-from tests.recordings import read_records
+from tests.support.causes.files import RECORD, SNAPSHOT
+from tests.support.causes.pods import PODS, RefusedPod
+from tests.support.recordings import read_records
 
 
 @pytest.fixture(scope="module")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -27,9 +26,10 @@ from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.backend.paths.trace.whole import trace_request, with_return_path
 from ko_tui.ovn.verdict import Verdict
-from tests.changed_model import model_in_kernel
+from tests.support.changed_model import model_in_kernel
+from tests.support.folders import FIXTURES
 
-RECORDED = Path(__file__).parents[2] / "fixtures" / "kernel_state"
+RECORDED = FIXTURES / "kernel_state"
 WORKER = "kube-ovn-worker"
 TUNNEL = SwitchPort("ovn-far-0", 2, "geneve", remote="172.18.0.4")
 IN_USE = "could not add network device ovn-far-0 to ofproto (Address already in use)"

@@ -20,7 +20,7 @@ from ko_tui.backend.commands.inventory.pod_network import pod_network
 from ko_tui.backend.commands.inventory.pod_requests import find_refusal
 from ko_tui.backend.model.finding import PASSED, Finding
 from ko_tui.backend.model.names.lookup import find_destination
-from tests.causes.files import SNAPSHOT
+from tests.support.causes.files import SNAPSHOT
 
 
 @pytest.fixture(scope="module")

@@ -21,8 +21,8 @@ from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
-from tests.changed_rows import ChangedCluster
-from tests.saved import MODEL_COMMAND, MODEL_FILE, open_model
+from tests.support.changed_rows import ChangedCluster
+from tests.support.saved import MODEL_COMMAND, MODEL_FILE, open_model
 
 
 @pytest.fixture(scope="module")

@@ -19,7 +19,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError
-from tests.saved import MODEL_FILE, open_model
+from tests.support.saved import MODEL_FILE, open_model
 
 # What only Kubernetes knows: a node's own addresses, and the gateway of a subnet that no router serves.
 LEFT_OUT = {"tenant-b": {"node"}, "node": {"ips"}, "underlay": {"vpc", "gateway", "cidr"}}

@@ -14,7 +14,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.comparison import TraceComparison, compare, comparison_rows
-from tests.saved import ON_MODEL, open_model
+from tests.support.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import lzma
-from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -20,9 +19,10 @@ from ko_tui.ovn.output.ofproto_trace import OfBlock, parse
 from ko_tui.ovn.output.ovn_trace import parse as parse_logical
 from ko_tui.ovn.output.sent_packets import OuterHeader, read_tunnel, sent_packets
 from ko_tui.ovn.ovs_flow import read_flow
-from tests.rendered import holds_lookups
+from tests.support.folders import FIXTURES
+from tests.support.rendered import holds_lookups
 
-FIXTURES = Path(__file__).parents[2] / "fixtures" / "openflow"
+FOLDER = FIXTURES / "openflow"
 
 LOGICAL = """# icmp
 
@@ -221,7 +221,7 @@ def test_what_a_clone_changes_is_the_clone_s() -> None:
 
 def recorded() -> list[tuple[str, str]]:
     """Release and text."""
-    with lzma.open(FIXTURES / "ofproto-trace.jsonl.xz", "rt") as lines:
+    with lzma.open(FOLDER / "ofproto-trace.jsonl.xz", "rt") as lines:
         return [(r["version"][:5], r["stdout"]) for r in map(json.loads, lines)]
 
 

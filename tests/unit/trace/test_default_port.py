@@ -11,7 +11,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.screens.trace.fields import request_of, values_of
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 
 @pytest.fixture(scope="module")

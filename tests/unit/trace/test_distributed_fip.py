@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.cli.entry import main
-from tests.recordings import FOLDER
+from tests.support.recordings import FOLDER
 
 
 def test_a_request_from_outside_arrives_at_the_pod(capsys: pytest.CaptureFixture[str]) -> None:

@@ -10,7 +10,7 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import states_for_answer
 from ko_tui.ovn.verdict import Verdict
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 
 @pytest.mark.parametrize("router", ["10.17.0.1", "100.64.0.1", "fd00:100:64::1"])

@@ -11,8 +11,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.trace.local import simulate_like_ovn_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
-from tests.changed_model import changed_model
-from tests.saved import uncached
+from tests.support.changed_model import changed_model
+from tests.support.saved import uncached
 
 ROUTE = 'ip.ttl--; reg0 = {hop}; reg1 = 10.16.0.1; outport = "vpc2-vpc2-net"; next;'
 BY_DESTINATION = ("reg7 == 0 && ip4.dst == 0.0.0.0/0", ROUTE.format(hop="10.16.0.254"))

@@ -15,7 +15,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.render.trace.export import export
-from tests.support.interconnection import CONFIG, FIXTURES, zones
+from tests.support.interconnection import CONFIG, FOLDER, zones
 
 __all__ = ["zones"]
 
@@ -89,7 +89,7 @@ def test_exports_tell_the_whole_way(zones: Path, form: str) -> None:
     [
         ("az1-sb.db", "Port ts1-az2 is in another zone", "Specify the context of availability zone az2"),
         (
-            FIXTURES / "template.db",
+            FOLDER / "template.db",
             "It has no transit switch ts1",
             "Specify the context of availability zone az2",
         ),

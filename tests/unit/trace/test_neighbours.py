@@ -17,8 +17,8 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
 from ko_tui.cli.entry import main
-from tests.changed_model import changed_model
-from tests.saved import MODEL_FILE, open_model
+from tests.support.changed_model import changed_model
+from tests.support.saved import MODEL_FILE, open_model
 
 VIP = "default/client 10.16.0.50 tcp 80"
 

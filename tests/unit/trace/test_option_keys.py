@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.render.trace.verdict import replace_options_with_keys
 from ko_tui.widgets.shortcuts import Shortcut
-from tests.texts import translated_texts
+from tests.support.texts import translated_texts
 
 KEYS = {shortcut.id: shortcut.keys for shortcut in Shortcut}
 

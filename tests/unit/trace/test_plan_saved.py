@@ -17,7 +17,7 @@ from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.verdict import Verdict
-from tests.saved import ON_MODEL, open_model
+from tests.support.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")

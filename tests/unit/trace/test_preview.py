@@ -11,7 +11,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_whole_path
-from tests.saved import open_model, uncached
+from tests.support.saved import open_model, uncached
 
 
 @pytest.fixture

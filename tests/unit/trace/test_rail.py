@@ -27,7 +27,7 @@ from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stage_card import stage_card
 from ko_tui.render.trace.verdict import note_lines
-from tests.saved import open_model
+from tests.support.saved import open_model
 from tests.unit.explain_fixtures import VERSIONS, traces
 
 OLD, NEW = VERSIONS

@@ -16,8 +16,8 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
-from tests.changed_model import changed_model
-from tests.saved import uncached
+from tests.support.changed_model import changed_model
+from tests.support.saved import uncached
 
 EIP = "198.51.100.5"
 LABELS = {"ovn.kubernetes.io/vpc-nat-gw": "true", "app": "vpc-nat-gw-gw1"}

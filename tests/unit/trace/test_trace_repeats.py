@@ -18,8 +18,8 @@ from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.backend.paths.trace.whole import check_return_path, trace_request, trace_whole_path
 from ko_tui.cli.entry import main
 from ko_tui.ovn.verdict import Verdict
-from tests.changed_model import changed_model, model_in_kernel
-from tests.saved import ON_MODEL
+from tests.support.changed_model import changed_model, model_in_kernel
+from tests.support.saved import ON_MODEL
 
 
 @pytest.fixture(scope="module")

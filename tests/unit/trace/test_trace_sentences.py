@@ -14,7 +14,7 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.stages import trace_lines
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 
 @pytest.fixture(scope="module")

@@ -23,7 +23,7 @@ from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.why_not import stage_why_not_lines, why_not_lines
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 VIP, ALLOWED, REFUSED = "10.96.0.100", "10.16.0.12:8080", "10.16.0.20:8080"
 

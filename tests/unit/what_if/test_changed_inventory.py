@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.copied_source import CopiedSource
 from ko_tui.backend.access.source import PODS
-from tests.changed_model import changed_model
+from tests.support.changed_model import changed_model
 
 
 def test_the_pages_of_a_list_have_the_changes() -> None:

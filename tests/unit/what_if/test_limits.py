@@ -6,7 +6,6 @@ import json
 import lzma
 import re
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
@@ -16,8 +15,9 @@ from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.plan import plan_change
 from ko_tui.backend.commands.what_if.validation import ObjectRefusedError
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
-from tests.saved import open_model
+from tests.support.folders import FIXTURES
 from tests.support.manifests import ANP, SUBNET
+from tests.support.saved import open_model
 
 SG = "{{kind: SecurityGroup, metadata: {{name: a}}, spec: {{ingressRules: [{{ipVersion: ipv4, {}, policy: allow}}]}}}}"
 ANYWHERE = "remoteType: address, remoteAddress: 0.0.0.0/0"
@@ -121,7 +121,7 @@ def test_what_is_refused(model: Cluster, text: str, why: str) -> None:
     assert refused(model, text) == why
 
 
-VERDICTS = Path(__file__).parents[2] / "fixtures" / "what_if" / "verdicts.jsonl.xz"
+VERDICTS = FIXTURES / "what_if" / "verdicts.jsonl.xz"
 LATER = re.compile(
     r"\.(acls|policyRoutes)\[0\]\.(action|direction|priority) |\.matchExpressions\[0\]\.(key|operator) "
     r"|\.networks\[0\] is |\.except\[0\] is 10\.01\.|\.remoteAddress is \S+,\d"

@@ -22,10 +22,10 @@ from ko_tui.backend.commands.what_if.trial import AppliedChange
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.network.writers.manifests import LEFT_OUT, read_manifests
-from tests.recordings import FOLDER, load_recordings
-from tests.replay.replay import Step, predict
-from tests.replay.row_facts import differences
-from tests.replay.steps import step_of
+from tests.support.recordings import FOLDER, load_recordings
+from tests.support.replay.replay import Step, predict
+from tests.support.replay.row_facts import differences
+from tests.support.replay.steps import step_of
 
 SERVICE = """{kind: Service, metadata: {name: api, namespace: pay-ments},
     spec: {ports: [{port: 1}], selector: {app: api}}}"""

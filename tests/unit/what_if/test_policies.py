@@ -11,10 +11,10 @@ from msgspec.structs import replace
 from ko_tui.backend.commands.what_if.trial import AppliedChange
 from ko_tui.backend.model.finding import Severity
 from ko_tui.i18n import Phrase
-from tests.recordings import load_recordings
-from tests.replay.replay import Step, predict, replay
-from tests.replay.row_facts import differences
-from tests.replay.steps import step_of
+from tests.support.recordings import load_recordings
+from tests.support.replay.replay import Step, predict, replay
+from tests.support.replay.row_facts import differences
+from tests.support.replay.steps import step_of
 
 
 def recorded(file: str, case: str) -> Step:

@@ -18,7 +18,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.mcp.shorten import MAX_TEXT, PRIVATE, shorten
 from ko_tui.render.page import Note, Page
 from ko_tui.render.repairs import render_fix
-from tests.changed_model import changed_model
+from tests.support.changed_model import changed_model
 
 WEB = {"podSelector": {"matchLabels": {"app": "web"}}}
 HTTP, HTTPS = ({"protocol": "TCP", "port": port} for port in (80, 443))

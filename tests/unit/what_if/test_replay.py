@@ -1,12 +1,15 @@
-"""what-if predicts the rows that the real kube-ovn-controller wrote. ``python -m tests.replay`` prints the details."""
+"""what-if predicts the rows that the real kube-ovn-controller wrote.
+
+``python -m tests.support.replay`` prints the details.
+"""
 
 from __future__ import annotations
 
 import pytest
 
-from tests.recordings import FOLDER, SUFFIX, load_recordings
-from tests.replay.replay import Outcome, replay
-from tests.replay.steps import step_of
+from tests.support.recordings import FOLDER, SUFFIX, load_recordings
+from tests.support.replay.replay import Outcome, replay
+from tests.support.replay.steps import step_of
 
 pytestmark = pytest.mark.early
 FILES = [

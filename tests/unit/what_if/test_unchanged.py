@@ -21,10 +21,10 @@ from ko_tui.backend.model.state.manifests import manifest_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.writers.manifests import ObjectManifest, read_manifests
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
-from tests.recordings import FOLDER
-from tests.replay.memory_copy import MemoryCopy
+from tests.support.folders import ROOT
+from tests.support.recordings import FOLDER
+from tests.support.replay.memory_copy import MemoryCopy
 
-ROOT = Path(__file__).parents[3]
 SAVED = sorted(path for folder in ("ko_tui", "tests") for path in (ROOT / folder).rglob("*.kosnap"))
 NETWORK_KINDS = ("Service", "SwitchLBRule", "Subnet", "Vpc", "Vlan", "Vip", "IPPool", "OvnEip", "OvnFip")
 

@@ -28,7 +28,7 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol
 from ko_tui.render.lines import plain
 from ko_tui.render.what_if import comparison_lines
-from tests.saved import ON_MODEL
+from tests.support.saved import ON_MODEL
 from tests.support.what_if import GROUP, model, told_of
 
 __all__ = ["model"]

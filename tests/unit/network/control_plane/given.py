@@ -28,7 +28,7 @@ from ko_tui.backend.network.control_plane.restore import RestoreHealth
 from ko_tui.backend.network.control_plane.subject import Central, Components, Northd, RaftCluster, Tables
 from ko_tui.backend.network.control_plane.unreached import Kubelets
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
-from tests.saved import open_model
+from tests.support.saved import open_model
 
 
 class Given(Struct):

@@ -41,9 +41,9 @@ from ko_tui.backend.network.nodes.registration import NoChassis
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.explain.log_ending import log_ending
 from ko_tui.util.escaping import utc_time
-from tests.changed_rows import ChangedCluster
-from tests.saved import uncached
-from tests.startup_records import RECORDS
+from tests.support.changed_rows import ChangedCluster
+from tests.support.saved import uncached
+from tests.support.startup_records import RECORDS
 from tests.unit.network.control_plane.given import findings_with
 
 CONTROLLER = "kube-ovn-controller"

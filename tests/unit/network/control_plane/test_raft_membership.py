@@ -8,7 +8,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.ovn.output.cluster_status import parse_status
-from tests.startup_records import RECORDS
+from tests.support.startup_records import RECORDS
 from tests.unit.network.control_plane.given import Given, findings_for
 
 THREE = ("three-leader", "three-follower", "three-third")

@@ -17,8 +17,8 @@ from ko_tui.backend.network.control_plane.southbound import Mismatch, mismatches
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import NORTHD_DELAY, translation_state
-from tests.changed_rows import ChangedCluster
-from tests.saved import uncached
+from tests.support.changed_rows import ChangedCluster
+from tests.support.saved import uncached
 
 
 def _mismatches(cluster: ChangedCluster) -> set[Mismatch]:

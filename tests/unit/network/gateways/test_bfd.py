@@ -8,7 +8,7 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.gateways.bfd import BfdSession
-from tests.changed_rows import ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.gateways import add_bfd_session
 
 

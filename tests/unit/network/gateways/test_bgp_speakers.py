@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
 from ko_tui.backend.model.budget import Budget
@@ -11,11 +9,12 @@ from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane.workloads import all_components
 from ko_tui.backend.network.gateways.bgp import BGP_SPEAKERS, BgpSpeaker, FewerBgpSessions, parse_neighbors
-from tests.changed_rows import ChangedCluster
-from tests.recorded_objects import ObjectSource, cluster_of, stuck_objects
+from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.gateways import add_speaker
+from tests.support.folders import FIXTURES
+from tests.support.recorded_objects import ObjectSource, cluster_of, stuck_objects
 
-OUTPUTS = Path(__file__).parents[3] / "fixtures" / "bgp"
+OUTPUTS = FIXTURES / "bgp"
 
 
 def test_the_table_of_peers() -> None:

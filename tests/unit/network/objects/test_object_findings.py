@@ -21,9 +21,9 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import ObjectStatus
-from tests.changed_model import changed_model
-from tests.changed_rows import ChangedCluster
-from tests.saved import MODEL_FILE
+from tests.support.changed_model import changed_model
+from tests.support.changed_rows import ChangedCluster
+from tests.support.saved import MODEL_FILE
 
 
 def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Finding]:

@@ -21,7 +21,7 @@ from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.network.objects.events import WebhookDenial, WebhookDown
 from ko_tui.backend.network.subnets.claims import SHARDS, odd_addresses
 from ko_tui.backend.network.subnets.ip_objects import _unmatched
-from tests.recorded_objects import (
+from tests.support.recorded_objects import (
     LATER,
     ObjectSource,
     check_objects,
@@ -29,7 +29,7 @@ from tests.recorded_objects import (
     object_findings,
     stuck_objects,
 )
-from tests.recordings import Object, load_crds
+from tests.support.recordings import Object, load_crds
 
 JUST_BEFORE = "2098-12-31T23:59:30Z"
 LONG_BEFORE = "2098-12-31T23:00:00Z"

@@ -1,4 +1,7 @@
-"""``status`` on mutations that the real ovn-northd has translated. ``python -m tests.drift`` has all of them."""
+"""``status`` on mutations that the real ovn-northd has translated.
+
+``python -m tests.support.drift`` has all of them.
+"""
 
 from __future__ import annotations
 
@@ -7,9 +10,16 @@ from contextlib import closing
 import msgspec
 
 from ko_tui.backend.network.control_plane.southbound import mismatches, read_southbound
-from tests.drift.mutation_run import SAMPLE, SAMPLE_SNAPSHOT, Judged, names_any, open_saved, status_after
-from tests.drift.probes import Network, Probe, read_hosts
-from tests.recordings import read_records
+from tests.support.drift.mutation_run import (
+    SAMPLE,
+    SAMPLE_SNAPSHOT,
+    Judged,
+    names_any,
+    open_saved,
+    status_after,
+)
+from tests.support.drift.probes import Network, Probe, read_hosts
+from tests.support.recordings import read_records
 
 QUICK_KINDS = ("ACL deleted", "Load_Balancer.vips key removed", "Logical_Switch_Port deleted")
 

@@ -13,10 +13,9 @@ from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import check_return_path, trace_request, trace_whole_path
-from tests.changed_rows import ChangedCluster
-from tests.recordings import FOLDER, read_records
-from tests.saved import uncached
+from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows, row_differences
+from tests.support.recordings import FOLDER, read_records
 from tests.support.row_changes import (
     POLICY,
     ROUTE,
@@ -30,6 +29,7 @@ from tests.support.row_changes import (
     with_vip,
     without,
 )
+from tests.support.saved import uncached
 
 
 @pytest.fixture(scope="module")

@@ -15,9 +15,9 @@ from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.row_checks import pod_subjects
 from ko_tui.backend.paths.reach.classes import has_own_port
-from tests.changed_rows import ChangedCluster
-from tests.drift.mutations import Mutation, all_mutations
+from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import all_differences, check_all_rows
+from tests.support.drift.mutations import Mutation, all_mutations
 
 QUICK_KINDS = ("Port_Group.ports member added", "Address_Set.addresses member added")
 

@@ -22,9 +22,9 @@ from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.trace.verdict import verdict_line
-from tests.changed_rows import ChangedCluster
-from tests.saved import uncached
+from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows, row_differences, row_findings
+from tests.support.saved import uncached
 
 WEB = "web.from.pay.shop"
 PEERS = f"{WEB}.ingress.allow.IPv4.0"

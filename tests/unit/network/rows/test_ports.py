@@ -22,9 +22,9 @@ from ko_tui.backend.network.ports.rows import Missing, WrongMac
 from ko_tui.backend.network.ports.unowned_rows import ManualPort, UnownedPort
 from ko_tui.backend.network.row_checks import check_rows_of
 from ko_tui.ovn.object_ref import ObjectRef
-from tests.changed_rows import ChangedCluster
-from tests.saved import open_model
+from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import all_differences, check_all_rows, row_differences, row_findings
+from tests.support.saved import open_model
 from tests.unit.network.questions import nic_of
 
 PORTS, GROUPS = "Logical_Switch_Port", "Port_Group"

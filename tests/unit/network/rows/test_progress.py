@@ -27,9 +27,9 @@ from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.row_differences import NoPort
 from ko_tui.backend.network.ports.unowned_rows import UnownedPort
 from ko_tui.errors import KoError
-from tests.changed_rows import ChangedCluster
-from tests.saved import uncached
+from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows, row_differences
+from tests.support.saved import uncached
 
 
 def leftover(name: str) -> Difference:

@@ -1,0 +1,155 @@
+"""ko-tui on a pseudo-terminal: it gets bytes exactly as they are, and an emulator keeps its screen."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import pty
+import select
+import signal
+import struct
+import sys
+import termios
+import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NoReturn
+
+import pyte
+
+from tests.integration.e2e.terminal import PROGRAM
+from tests.support.folders import ROOT
+
+
+def start(command: Sequence[str]) -> NoReturn:
+    """Become ``command``."""
+    os.execv(command[0], command)
+
+
+def load_program() -> None:
+    """Import what every run of the program needs."""
+    import ko_tui.app
+    import ko_tui.backend.access.session  # noqa: F401
+    from ko_tui.screens.registry import every_command
+
+    every_command()
+
+
+def start_loaded(command: Sequence[str]) -> NoReturn:
+    """Run the program in this process, which has its modules: a third of the work, for thousands of runs."""
+    from ko_tui.__main__ import main
+
+    sys.argv = ["ko-tui", *command[len(PROGRAM) :]]
+    main()
+
+
+def set_size(terminal: int, size: tuple[int, int]) -> None:
+    """Give a terminal ``size``: columns and rows."""
+    fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", size[1], size[0], 0, 0))
+
+
+class Pseudoterminal:
+    """One run of the program, with ``directory`` as its home; ends with the ``with`` statement."""
+
+    def __init__(
+        self,
+        directory: Path,
+        command: Sequence[str] = (*PROGRAM, "--demo"),
+        *,
+        size: tuple[int, int] = (80, 24),
+        run: Callable[[Sequence[str]], NoReturn] = start,
+    ) -> None:
+        self.written = b""  # all that the program has written
+        self.status: int | None = None  # with which it ended
+        self._drawn = 0
+        self._picture = pyte.Screen(*size)
+        self._emulator = pyte.ByteStream(self._picture)
+        self.pid, self._terminal = pty.fork()
+        if not self.pid:
+            status = 1
+            try:
+                for name in [name for name in os.environ if name.startswith(("TMUX", "XDG_", "KUBE"))]:
+                    del os.environ[name]
+                os.environ |= {"HOME": str(directory), "KO_TUI_STATE": str(directory / "state")}
+                os.environ |= {"KUBECONFIG": str(directory / "kubeconfig"), "PYTHONPATH": str(ROOT)}
+                os.environ |= {"TERM": "xterm-256color", "LANG": "C.UTF-8"}
+                os.chdir(directory)
+                set_size(0, size)
+                run(command)
+            except SystemExit as ended:
+                status = int(ended.code or 0)
+            finally:
+                os._exit(status)
+        os.set_blocking(self._terminal, False)
+
+    def __enter__(self) -> Pseudoterminal:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if not self.ended():
+            os.kill(self.pid, signal.SIGKILL)
+            os.waitpid(self.pid, 0)
+        os.close(self._terminal)
+
+    def ended(self) -> bool:
+        """Return whether the program has ended; ``status`` says how."""
+        if self.status is None:
+            pid, status = os.waitpid(self.pid, os.WNOHANG)
+            if pid:
+                self.status = os.waitstatus_to_exitcode(status)
+        return self.status is not None
+
+    def resize(self, columns: int, rows: int) -> None:
+        """Give the terminal another size; the program is told."""
+        self.text()  # draw what was written for the size of before
+        self._picture.resize(rows, columns)
+        set_size(self._terminal, (columns, rows))
+
+    def type(self, data: bytes) -> None:
+        """Type ``data`` in one piece."""
+        while data and not self.ended():
+            try:
+                data = data[os.write(self._terminal, data) :]
+            except BlockingIOError:  # the program has not read what came before
+                self.read(0.05)
+            except OSError:  # it has just ended
+                return
+
+    def read(self, seconds: float) -> int:
+        """Read what the program writes until it pauses, after ``seconds`` at most; return the number of bytes."""
+        before, wait = len(self.written), seconds
+        while select.select([self._terminal], [], [], wait)[0]:
+            try:
+                self.written += os.read(self._terminal, 1 << 16)
+            except OSError:  # it has ended
+                break
+            wait = 0
+        return len(self.written) - before
+
+    def text(self) -> str:
+        """Return what is on the screen."""
+        self._emulator.feed(self.written[self._drawn :])
+        self._drawn = len(self.written)
+        return "\n".join(line.rstrip() for line in self._picture.display)
+
+    def until(self, condition: Callable[[str], object], seconds: float = 120.0) -> str:
+        """Wait until ``condition`` holds for the screen, and return that; raises AssertionError when it never does."""
+        ends = time.monotonic() + seconds
+        while not condition(self.text()):
+            if time.monotonic() > ends or self.ended():
+                raise AssertionError(f"This was not expected to stay:\n{self.text()}")
+            self.read(0.05)
+        return self.text()
+
+    def leave(self, seconds: float = 120.0) -> bool:
+        """Press the keys that leave every screen until the program ends; return whether it did."""
+        ends = time.monotonic() + seconds
+        while not self.ended() and time.monotonic() < ends:
+            if Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()[0] == "T":  # by ctrl+z
+                os.kill(self.pid, signal.SIGCONT)
+            for keys in (b"\x1b", b"\x1b", b"q", b"\r"):
+                self.type(keys)
+                time.sleep(0.15)
+                self.read(0)
+        self.read(0)
+        return self.ended()

@@ -1,0 +1,67 @@
+"""Whatever arrives from the keyboard, and however fast: nothing ends the program, and each key reaches its screen."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.integration.e2e.pseudoterminal import Pseudoterminal
+from tests.integration.e2e.random_input import defect
+from tests.integration.e2e.terminal import PROGRAM
+
+pytestmark = pytest.mark.e2e
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [2, 8])
+def test_random_bytes(tmp_path: Path, seed: int) -> None:
+    assert not defect(seed, tmp_path)
+
+
+def test_a_defect_of_the_reader_is_told_in_a_line(tmp_path: Path) -> None:
+    broken = (
+        "import sys\n"
+        "from ko_tui.cli import main\n"
+        "from ko_tui.terminal.key_reader import KeyReader\n"
+        "def fail(self, text): raise ValueError('of nobody')\n"
+        "KeyReader.feed = fail\n"
+        "sys.exit(main(['--demo']))\n"
+    )
+    with Pseudoterminal(tmp_path, [PROGRAM[0], "-c", broken]) as terminal:
+        terminal.until(lambda text: "Fault 1 of 4" in text)
+        terminal.type(b"j")
+        while not terminal.ended():
+            terminal.read(0.05)
+        assert terminal.status == 70
+        assert "a defect of ko-tui itself: ValueError: of nobody" in terminal.text()
+        assert b"Traceback" not in terminal.written
+
+
+KUBECONFIG = """
+apiVersion: v1
+kind: Config
+current-context: one
+contexts: [{name: one, context: {cluster: none, user: none}}, {name: two, context: {cluster: none, user: none}}]
+clusters: [{name: none, cluster: {server: "https://127.0.0.1:1"}}]
+users: [{name: none, user: {token: none}}]
+"""
+
+
+def test_a_key_after_another_context_waits_for_its_screens(tmp_path: Path) -> None:
+    (tmp_path / "kubeconfig").write_text(KUBECONFIG)
+    with Pseudoterminal(tmp_path, PROGRAM) as terminal:
+        terminal.until(lambda text: "NAMESPACE" in text)
+        terminal.type(b":context two\r4")
+        terminal.until(lambda text: "› Flows" in text)
+
+
+@pytest.mark.slow
+def test_what_another_program_has_written_is_redrawn(tmp_path: Path) -> None:
+    with Pseudoterminal(tmp_path) as terminal:
+        shown = terminal.until(lambda text: "Fault 1 of 4" in text and "2 problems" in text)
+        overwritten = shown.splitlines()[4][:30]
+        terminal.written += b"\x1b[5;1HBroadcast message from root"
+        assert "Broadcast" in terminal.text()
+        terminal.type(b"\x0c")
+        terminal.until(lambda text: text.splitlines()[4].startswith(overwritten) and "Fault 1 of 4" in text)

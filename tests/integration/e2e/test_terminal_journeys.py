@@ -1,0 +1,46 @@
+"""The main journeys in a real terminal, by keys alone: on the bundled cluster, on the lab, and through a real sshd."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.integration.e2e.terminal import PROGRAM, Terminal
+from tests.support.terminal_form import compose, needs_tmux
+
+__all__ = ["needs_tmux"]
+
+pytestmark = pytest.mark.e2e
+
+
+def test_the_demo_needs_nothing(tmp_path: Path) -> None:
+    with Terminal([*PROGRAM, "--demo"], tmp_path) as terminal:
+        terminal.wait("default", "client", "snapshot", "Fault 1 of 4")
+        compose(terminal)
+        terminal.keys("j")
+        terminal.wait("lr_in_ip_routing", "the longest prefix wins")
+        terminal.keys("R")
+        terminal.wait('ingress(dp="ovn-default"')
+        terminal.keys("Escape")
+        terminal.wait("Delivered: 2 of 2 endpoints")
+        terminal.keys("q")
+        terminal.wait("Quit ko-tui?")
+        terminal.keys("Enter")
+        terminal.wait("ended with status 0")
+
+
+def test_the_language_is_a_setting(tmp_path: Path) -> None:
+    settings = tmp_path / "config.toml"
+    settings.write_text('lang = "zh"\nstart = "pipeline"\n')
+    with Terminal([*PROGRAM, "--demo", "--config", str(settings)], tmp_path) as terminal:
+        terminal.wait("ovn-default")
+        terminal.keys("Enter", "g")
+        terminal.wait("ls_in_check_port_sec", "FDB 学习")
+
+
+def test_what_is_wrong_stays_in_sight_while_status_is_watched(tmp_path: Path) -> None:
+    """On a terminal that has no room for all of it, its end is left out and not its beginning."""
+    with Terminal([*PROGRAM, "--demo", "status", "--watch"], tmp_path, height=15) as terminal:
+        lines = terminal.wait("why vpc2/tenant-b", "web-0 cannot reach DNS", "more lines").splitlines()
+        assert "demo.kosnap: warning" in lines[0]

@@ -1,0 +1,98 @@
+"""Type journeys in one piece, and compare where they end with the same keys typed one after another.
+
+``python -m tests.integration.e2e.typed_ahead [TIMES]`` counts the journeys that end at another place, or with
+another text.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+import tempfile
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NoReturn
+
+from tests.integration.e2e.pseudoterminal import Pseudoterminal, load_program, start, start_loaded
+
+# Each goes on where the one before it ended: keys, and what the screen shows once they are obeyed.
+JOURNEYS = (
+    (("4", "TUNNEL KEY"), ("\r", "ls_in_check_port_sec")),
+    (("\x1b", "TUNNEL KEY"), ("jjj\r", "› ovn-default"), ("\r", "enter explain")),
+    ((":lflow ovn-default ls_out_acl\r", " 38 flows"), ("/np1\r", " of 268 flows")),
+    (("\x1b", "23 rules"), ("\x1b", "TUNNEL KEY"), ("1", "northd active")),
+    (("2", "NAMESPACE"), ("/web-1\r", "1 of 52"), ("t", "default/web-1")),
+    (
+        ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Delivered"),
+        ("j", "lr_in_ip_routing"),
+    ),
+    (("R", "ingress(dp="), ("\x1b", "Delivered"), ("\x1b", "/web-1")),
+    (("\x1b", "52 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", "enter details")),
+    (
+        ("?", "help"),
+        ("\x1b", "52 items"),
+        ("o", "apiVersion"),
+        ("\x1b", "52 items"),
+        (":openflow\r", "kube-ovn-worker2"),
+    ),
+    (("\r", "phy_to_log"), ("\x1b", "kube-ovn-worker2"), ("q", "Quit ko-tui?"), ("\x1b", "kube-ovn-worker2")),
+    ((":pods /coredns\r", "of 52"), ("W", "reach"), ("\x1b", "of 52"), (":ops\r", "Operations")),
+    (
+        ("\x10", "Search for commands"),
+        ("\x1b", "Operations"),
+        (":reach\r", "Services"),
+        ("\x1b7", " counters by node"),
+    ),
+)
+
+
+def settled(text: str) -> str:
+    """Return a screen without ages."""
+    return re.sub(r"\d+ (s|min|h|d) ago", "ago", text)
+
+
+def misled(directory: Path, run: Callable[[Sequence[str]], NoReturn] = start) -> dict[str, str]:
+    """Type all journeys in two terminals; return those that ended elsewhere in one piece, with that screen."""
+    found = {}
+    (directory / "slow").mkdir()
+    (directory / "fast").mkdir()
+    with (
+        Pseudoterminal(directory / "slow", run=run) as slow,
+        Pseudoterminal(directory / "fast", run=run) as fast,
+    ):
+        for terminal in (slow, fast):
+            terminal.until(lambda text: "Fault 1 of 4" in text)
+        for journey in JOURNEYS:
+            keys = "".join(keys for keys, _ in journey)
+            fast.type(keys.encode())
+            for typed, words in journey:
+                slow.type(typed.encode())
+                slow.until(lambda text, words=words: words in text)
+
+            def same(text: str, words: str = words) -> bool:
+                slow.read(0)
+                return words in text and settled(text) == settled(slow.text())
+
+            try:
+                fast.until(same, 60)
+            except AssertionError:
+                found[keys] = fast.text() + "\ninstead of\n" + slow.text()
+                break  # those that follow would begin elsewhere
+    return found
+
+
+def main(times: int = 10) -> int:
+    """Type every journey ``times`` times; return 1 when one ended elsewhere."""
+    load_program()
+    wrong = 0
+    for _ in range(times):
+        with tempfile.TemporaryDirectory() as folder:
+            for keys, screens in misled(Path(folder), start_loaded).items():
+                wrong += 1
+                print(f"{keys!r} ended at\n{screens}", flush=True)
+    print(f"{times} times {len(JOURNEYS)} journeys, {wrong} ended elsewhere")
+    return 1 if wrong else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*map(int, sys.argv[1:])))

@@ -1,0 +1,28 @@
+"""Options behind a colon, and keys that have no effect."""
+
+from __future__ import annotations
+
+from tests.integration.screens.conftest import Running, open_demo
+from tests.support.saved import open_model
+
+
+async def test_options_are_honoured_or_refused(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.command("changes --json")
+        await driven.sees(":changes does not take --json.")
+        assert driven.app.current_mode == "pods"
+        await driven.command("pods --problems -n vpc2")
+        await driven.until(lambda: [end.key for end in driven.app.screen.table.shown()] == ["vpc2/tenant-b"])
+        await driven.command("changes --since 12:00")
+        await driven.sees("1 change since", "10.16.0.13:8080", "removed")
+        assert not driven.app.screen.filter_text()
+
+
+async def test_a_key_without_effect_says_why_and_the_guide_returns(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.press("x")
+        await driven.sees("x has no effect on this screen.")
+        await driven.press("9")
+        await driven.sees("The tabs are 1 to 8.")
+        await driven.press("k", "j")
+        await driven.sees("Fault 1 of 4")

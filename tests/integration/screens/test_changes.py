@@ -1,0 +1,144 @@
+"""The changes of the network, and the history of a traced connection."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.status.overview import RecentChanges
+from ko_tui.backend.model.database_log.log import DatabaseLog
+from tests.integration.screens.conftest import Running
+from tests.integration.screens.driving import drives
+from tests.support.history import history, recorded
+from tests.support.saved import open_model
+
+SET_UP = 1798007070.0  # when the recorded lab was ready, and a few changes made
+
+
+def open_with_history() -> Cluster:
+    """The saved model, whose pods are those of the recorded history."""
+    session = open_model()
+    for name in ("nb", "sb"):
+        known = history(recorded(name)).after(SET_UP)
+        session.cache.get(("history", name), partial(DatabaseLog, known))
+    return session
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [(80, 24), (160, 48)])
+@drives("go.changes", "changes.details", "changes.unfold", "changes.pane", "changes.filter", "changes.object")
+async def test_changes_with_their_effect(running: Running, size: tuple[int, int]) -> None:
+    async with running(size, open_session=open_with_history) as driven:
+        await driven.command("changes")
+        await driven.sees("np1", "ovn-cluster")
+        await driven.press("slash")
+        await driven.type("8080")
+        await driven.press("enter", "d")
+        await driven.sees("ingress rule 1 now allows TCP 8080, no longer TCP 80", "loses 1 caller (TCP 80)")
+        await driven.press("down", "enter")
+        assert driven.app.screen.pane.display, "the details follow the cursor"
+        await driven.press("tab", "escape")
+        assert not driven.app.screen.pane.display, "closed by one Esc"
+        await driven.press("up", "o")
+        await driven.sees("kind: NetworkPolicy")
+        await driven.press("escape", "escape", "z")
+        await driven.sees("job-1")
+
+
+@drives("trace.since", "history.pane")
+async def test_since_when_a_traced_connection_is_broken(running: Running) -> None:
+    async with running((80, 24), open_session=open_with_history) as driven:
+        await driven.command("trace default/client prod/api-6b9f7 tcp 80")
+        await driven.sees("Delivered to prod/api-6b9f7")
+        await driven.press("J")
+        await driven.sees("Broken since", "now allows TCP 8080", "not reached")
+        await driven.press("left")
+        await driven.until(
+            lambda: "not reached" not in driven.text() and "prod/api-6b9f7  10." in driven.text()
+        )
+        await driven.press("right", "tab")
+        await driven.sees("no longer TCP 80", "not reached")
+
+
+@pytest.mark.slow
+@drives("pods.since")
+async def test_the_history_of_a_pod_and_of_a_service(running: Running) -> None:
+    async with running((80, 24), open_session=open_with_history) as driven:
+        await driven.command("pods api-6b9f7")
+        await driven.sees("10.16.0.20")
+        await driven.press("J")
+        await driven.sees("now allows TCP 8080", "loses 1 caller (TCP 80)")
+        assert "ovn-cluster" not in driven.text()
+        await driven.press("left")
+        await driven.sees("gains 1 caller")
+        await driven.command("svc 10.96.0.100")
+        await driven.sees("10.96.0.100")
+        await driven.press("J")
+        await driven.sees("2 changes", "endpoints 10.16.0.101:8080 removed")
+
+
+async def test_a_large_log_is_read_after_a_question(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.model.database_log.files.ASK_MB", 0.001)
+    async with running((80, 24), open_session=open_model) as driven:
+        await driven.command("changes")
+        await driven.sees("MB. Read it?")
+        await driven.press("escape")
+        await driven.sees("add --large")
+        await driven.press("r")
+        await driven.sees("MB. Read it?")
+        await driven.press("enter")
+        await driven.sees("Service default/empty")
+
+
+async def test_the_question_about_a_large_log_ends_with_the_program(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.model.database_log.files.ASK_MB", 0.001)
+    async with running((80, 24), open_session=open_model) as driven:
+        await driven.command("changes")
+        await driven.sees("MB. Read it?")
+        waiting = list(driven.app.session_holder.running)
+    assert waiting and all(task.done.wait(20) for task in waiting)
+
+
+async def test_status_leads_from_the_last_change_to_all(running: Running) -> None:
+    async with running((80, 24), open_session=open_with_history) as driven:
+        await driven.press("1")
+        await driven.sees("Last hour", "Vpc ovn-cluster: route")
+        await driven.press("G", "down", "enter")
+        await driven.sees("np1", "ovn-cluster", "CHANGE")
+
+
+async def test_status_reads_the_last_change_again(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running((80, 24), open_session=open_with_history) as driven:
+        await driven.press("1")
+        await driven.sees("Last hour", "Vpc ovn-cluster: route")
+        monkeypatch.setattr(
+            "ko_tui.backend.commands.status.overview.read_changes", lambda *_: RecentChanges()
+        )
+        monkeypatch.setattr("ko_tui.screens.status.dashboard.CHANGE_SECONDS", 0.0)
+        driven.app.screen.load()  # as its timer does
+        await driven.sees("No changes in the log.")
+
+
+@pytest.mark.slow
+@drives("app.at")
+async def test_all_screens_go_back_in_time_and_return(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        await driven.command("at yesterday")
+        await driven.sees("Invalid time: 'yesterday'")
+        await driven.command("at 12h")
+        await driven.until(lambda: driven.app.session_holder.opened is not driven.app.session_holder.present)
+        await driven.traced("default/client svc/default/empty tcp 80")
+        await driven.sees("Delivered: 2 of 2 endpoints")
+        await driven.sees("PAST")
+        await driven.press("1")
+        await driven.sees("PAST", ":at returns to now", "not recorded")
+        await driven.command("at")
+        assert "PAST" not in await driven.sees("NB 3/3")
+        await driven.traced("default/client svc/default/empty tcp 80")
+        await driven.sees("no ready endpoint")

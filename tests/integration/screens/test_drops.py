@@ -1,0 +1,195 @@
+"""Dropped packets: the table, the rule behind one, and the way to a trace."""
+
+from __future__ import annotations
+
+import threading
+from typing import Any
+
+import pytest
+from msgspec import structs
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
+from ko_tui.backend.commands.drops.packets import DroppedPacket
+from ko_tui.config import Settings
+from ko_tui.screens.drops.counters import DropsScreen
+from ko_tui.screens.drops.packets import PacketsScreen
+from ko_tui.screens.tasks import TaskResult
+from ko_tui.screens.trace.builder import BuilderScreen
+from tests.integration.screens.conftest import Driven, Running
+from tests.integration.screens.driving import drives
+from tests.support.saved import open_model
+
+STARTS = Settings(start="drops")
+
+
+@drives("go.drops", "drops.unfold", "drops.filter", "app.back")
+async def test_the_table_hides_routine_drops_until_asked(running: Running) -> None:
+    async with running((160, 48), open_session=open_model) as driven:
+        await driven.press("7")
+        await driven.sees("TOTAL", "port security: address", "Pod default/multi", "routine ones hidden")
+        screen = driven.app.screen
+        assert isinstance(screen, DropsScreen) and not any(drop.routine for drop in screen.table.rows)
+        few = len(screen.table.rows)
+        await driven.press("z")
+        await driven.sees("multicast relay is off")
+        assert len(screen.table.rows) > few
+        await driven.press("slash")
+        await driven.type("multi-peer")
+        await driven.press("enter")
+        await driven.until(
+            lambda: {drop.owner_label for drop in screen.table.shown()} == {"Pod default/multi-peer"}
+        )
+        await driven.press("escape", "z")
+        await driven.until(lambda: len(screen.table.shown()) == few)
+
+
+async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
+    async with running((80, 24), open_session=open_model, settings=STARTS) as driven:
+        await driven.sees("Most drops: port security: address not allowed (27)")
+        await driven.press("enter")
+        await driven.sees("20 packets")
+        await driven.press("tab", "j", "j")
+        await driven.sees("Total for this rule: 23 on kube-ovn-control-plane,")
+
+
+@drives(
+    "drops.details", "drops.pane", "drops.trace", "drops.object", "drops.logical", "drops.logs", "list.choose"
+)
+async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> None:
+    async with running((160, 48), open_session=open_model, settings=STARTS) as driven:
+        table = driven.app.screen.table
+        table.move_to([drop.owner_label for drop in table.shown()].index("Pod default/multi"))
+        await driven.press("enter")
+        await driven.sees("Counters", "OpenFlow", "last packet", "Allowed addresses", "10.20.0.5")
+        await driven.press("tab", "tab", "d")
+        assert not driven.app.screen.pane.display
+        await driven.press("P")
+        await driven.sees("ovn-controller created this flow")
+        await driven.press("o")
+        await driven.sees("kind: Pod", "name: multi")
+        await driven.press("escape", "L")
+        await driven.until(lambda: driven.app.screen.crumbs()[-1:] == ("kube-ovn-worker",))
+        await driven.press("escape", "t")
+        await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
+        await driven.until(lambda: driven.app.screen.field("source").value.startswith("default/multi"))
+
+
+async def test_a_trace_from_a_drop_has_nothing_of_the_trace_before(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        await driven.traced("default/server prod/api-6b9f7 tcp 80")
+        await driven.press("7")
+        await driven.sees("port security: address")
+        table = driven.app.screen.table
+        table.move_to([drop.owner_label for drop in table.shown()].index("Pod default/dhcp-pod"))
+        await driven.press("t")
+        await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
+        form = driven.app.screen
+        await driven.until(lambda: form.field("source").value == "default/dhcp-pod")
+        assert (form.field("destination").value, form.field("port").value) == ("", "")
+        await driven.until(lambda: driven.app.focused is form.field("destination").input)
+
+
+class Counting:
+    """Stands for Cluster.drops: a live cluster on which one rule drops 10 packets a look."""
+
+    def __init__(self, session: Cluster) -> None:
+        self.looks = 0
+        self.first = read_drop_counters(session)
+        self.looked = threading.Event()
+
+    def __call__(self, before: DropReport | None = None, *, cancel: Any = None) -> DropReport:
+        self.looks += 1
+        rows = list(self.first.rows)
+        if before is not None:
+            rows[0] = structs.replace(rows[0], packets=rows[0].packets + 10, new=10, per_second=5.0)
+        return structs.replace(self.first, rows=rows, seconds=None if before is None else 2.0)
+
+
+@pytest.fixture
+def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
+    """The snapshot as a live one."""
+    session = open_model()
+    found = Counting(session)
+    session.close()
+    monkeypatch.setattr(
+        "ko_tui.screens.drops.counters.read_drop_counters",
+        lambda _, before, cancel, most=None: found(before, cancel=cancel),
+    )
+    monkeypatch.setattr(Cluster, "live", True)
+    monkeypatch.setattr("ko_tui.screens.drops.counters.FIRST_SECONDS", 0.01)
+    monkeypatch.setattr("ko_tui.screens.drops.counters.MIN_SECONDS", 0.01)
+    return found
+
+
+def drops_read(driven: Driven) -> int:
+    return len([m for m in driven.heard(TaskResult) if m.topic == "drops"])
+
+
+@drives("drops.pause")
+async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
+    running: Running, counting: Counting
+) -> None:
+    settings = Settings(start="drops", drops_seconds=0)
+    async with running((160, 48), open_session=open_model, settings=settings) as driven:
+        await driven.until(lambda: drops_read(driven) > 3)
+        await driven.sees("5.0/s", "▁█")
+        await driven.command("pause")
+        await driven.settled()
+        await driven.sees("paused")
+        looks = counting.looks
+        screen = driven.app.screen
+        screen.loader.refresh()
+        await driven.settled()
+        assert counting.looks == looks
+        await driven.command("pause")
+        await driven.until(lambda: counting.looks > looks)
+        await driven.press("2")
+        await driven.until(lambda: driven.app.current_mode == "pods" and not screen.tasks)
+        looks = counting.looks
+        screen.loader.refresh()
+        assert counting.looks == looks and not screen.tasks
+        await driven.press("7")
+        await driven.until(lambda: counting.looks > looks)
+
+
+async def test_packets_are_not_listed_on_a_snapshot(running: Running) -> None:
+    async with running((120, 40), open_session=open_model, settings=STARTS) as driven:
+        await driven.command("packets")
+        await driven.sees("needs a live cluster, but this is a snapshot")
+
+
+async def test_packets_are_not_listed_in_read_only_mode(running: Running) -> None:
+    async with running((120, 40), settings=STARTS) as driven:
+        await driven.until(lambda: driven.app.session_holder.opened)
+        await driven.command("packets")
+        await driven.sees("changes the OVN configuration", "--allow-write")
+
+
+def dropped(number: int) -> DroppedPacket:
+    return DroppedPacket(
+        float(number), "worker", "default/client", f"10.16.0.9:{number}", "udp", "ovn-default ls_out_acl",
+        "ls_out_acl", "acl", "blocked by NetworkPolicy prod/np1", None, "5f0c1a2b",
+    )  # fmt: skip
+
+
+async def test_the_newest_packets_stay_in_sight(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("ko_tui.screens.drops.packets.MAX_PACKETS", 60)
+    async with running((120, 40), open_session=open_model, settings=STARTS) as driven:
+        screen = PacketsScreen()
+        await driven.app.push_screen(screen)
+
+        async def arrive(*numbers: int) -> None:
+            screen._packet_queue.extend(map(dropped, numbers))
+            screen._flush()
+            await driven.settled()
+
+        await arrive(*range(50))
+        await arrive(*range(50, 100))
+        await driven.sees("10.16.0.9:99", "100 packets", "Only the newest 60 packets are listed.")
+        await driven.press("enter")
+        await driven.sees("Packet", "default/client → 10.16.0.9:99")
+        screen._lost = 7
+        await arrive(*range(100, 130))  # the packet whose details are open stays the current one
+        await driven.sees("130 packets, 7 lost")
+        assert screen.table.current == dropped(99)

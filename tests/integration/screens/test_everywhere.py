@@ -1,0 +1,420 @@
+"""What can be done everywhere: the command line, filters, help, palette, back, copies, themes, keys and the mouse."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from textual.events import Paste
+
+from ko_tui.config import Settings
+from ko_tui.errors import UsageError
+from ko_tui.screens.command_routes import find_route
+from ko_tui.screens.inventory.pods import PodsScreen
+from ko_tui.screens.tasks import TaskResult
+from ko_tui.widgets.bars import CrumbBar
+from ko_tui.widgets.commands import SCREEN_MODES
+from ko_tui.widgets.keymap import keymap_problems, textual_keymap
+from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.prompt import PromptLine
+from tests.integration.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.integration.screens.conftest import Driven, Running
+from tests.integration.screens.driving import drives
+from tests.support.lab.places import until
+from tests.support.saved import ON_MODEL, open_model
+
+
+def prompt(driven: Driven) -> PromptLine:
+    return driven.app.screen.query_one(PromptLine)
+
+
+# -- going --------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.slow
+@drives(*(place.command.id for place in SCREEN_MODES))
+async def test_every_place_is_reached_by_digit_function_key_and_name(running: Running) -> None:
+    async with running(open_session=open_model, settings=Settings(start="status")) as driven:
+        for place in reversed(SCREEN_MODES):
+            await driven.press("escape", *place.key)
+            if driven.app.current_mode != place.mode:  # a digit is text where something is typed
+                await driven.go(place)
+        for place in SCREEN_MODES:
+            for name in place.colon[:1]:
+                await driven.press("escape")
+                await driven.command(name)
+                await driven.until(lambda mode=place.mode: driven.app.current_mode == mode, name)
+
+
+async def test_crumbs_say_where_one_is(running: Running) -> None:
+    async with running((120, 40), open_session=open_model) as driven:
+        await driven.press("4")
+        await driven.command("lflow vpc2 lr_in_policy")
+        await driven.sees("model-1.12.kosnap › Flows › vpc2", "lr_in_policy")
+        await driven.press("question_mark")
+        await driven.sees("model-1.12.kosnap › Flows › help")
+        way = ["model-1.12.kosnap", "Flows", "vpc2"]
+        for depth in (3, 2):
+            await driven.press("escape")
+            await driven.until(
+                lambda n=depth: list(filter(None, driven.app.screen.query_one(CrumbBar).crumbs)) == way[:n]
+            )
+
+
+# -- the command line ---------------------------------------------------------------------------------------------
+
+
+@drives("app.command")
+async def test_the_command_line_completes_names_arguments_and_remembers(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.press("colon")
+        await driven.sees("capture", "console", " total")
+        await driven.press("p")
+        await driven.sees("pods, VMs, nodes and Services  [-n NAMESPACE]")
+        await driven.press("escape", "colon")
+        assert prompt(driven).sign == ":" and prompt(driven).field.value == ""
+        await driven.paste("lf")
+        await driven.press("tab")
+        assert prompt(driven).field.value == "lflow "
+        await driven.press("ctrl+u")
+        await driven.paste("theme ko")
+        await driven.press("tab", "tab")
+        assert prompt(driven).field.value == "theme ko-night"
+        await driven.press("shift+tab", "enter")
+        await driven.sees("Theme: ko-day.")
+        assert {m.text for m in driven.heard(PromptLine.Submitted)} == {"theme ko-day"}
+        await driven.command("nonsense")
+        await driven.sees("Unknown command: nonsense")
+        await driven.press("colon", "up")
+        assert prompt(driven).field.value == "theme ko-day", "only what was understood is remembered"
+        await driven.press("down")
+        assert prompt(driven).field.value == ""
+        await driven.press("escape")
+        assert [m.sign for m in driven.heard(PromptLine.Closed)][-1] == ":"
+
+
+@pytest.mark.parametrize(
+    ("line", "place"),
+    [
+        ("nbctl --columns=name find Logical_Switch 'name=\"a b\"'", "console"),
+        ("kubectl ko vsctl n show", "console vsctl n show"),
+        ("nb status", "status"),
+        ("sb kick ab12", "operations kick sb ab12"),
+        ("nb restore /tmp/a b.db", "operations restore nb /tmp/a b.db"),
+        ("diagnose all", "operations diagnose"),
+        ("diagnose node n", "operations diagnose node n"),
+        ("log all", "operations logs"),
+        ("tuning check", "operations tuning"),
+        ("nonsense", ""),
+    ],
+)
+def test_the_words_of_kubectl_ko_have_their_place(line: str, place: str) -> None:
+    mode, words = find_route(line) or ("", "")
+    assert f"{mode} {words}".strip() == (f"console {line}" if place == "console" else place)
+
+
+async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Running) -> None:
+    async with running((120, 40), open_session=open_model) as driven:
+        await driven.press("colon")
+        await driven.paste("nbc")
+        await driven.sees("run ovn-nbctl on the NB leader")
+        await driven.press("escape")
+        await driven.command("nbctl --columns=name list Logical_Router")
+        await driven.sees("Console › nbctl --columns=name", "ovn-cluster")
+        await driven.command("kubectl ko nb kick ab12")
+        await driven.sees("kick nb changes the cluster, but ko-tui is read-only")
+
+
+async def test_what_was_commanded_is_remembered_in_the_next_run(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.command("pods web")
+        await driven.until(lambda: driven.app.screen.filter_text() == "web")
+    async with running(open_session=open_model) as driven:
+        await driven.press("colon", "up")
+        assert prompt(driven).field.value == "pods web"
+
+
+async def test_endpoints_and_protocols_are_completed_for_a_trace(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.press("colon")
+        await driven.paste("trace default/cl")
+        await driven.sees("trace default/client", "from")
+        await driven.press("tab")
+        await driven.paste(" svc/kube-system/kube")
+        await driven.sees("kube-dns", "to")
+        await driven.press("tab")
+        await driven.paste(" t")
+        await driven.sees("tcp", "protocol")
+
+
+# -- filters ------------------------------------------------------------------------------------------------------
+
+
+@drives("pods.filter", "list.next", "list.previous", "app.back")
+async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        table = driven.app.screen.table
+        assert isinstance(table, LineTable)
+        everything = len(table.shown())
+        await driven.press("slash")
+        await driven.paste("~^pod.*web-[01]|vm1")
+        await driven.sees("web-0", "web-1", "vm1")
+        filtered = len(table.shown())
+        assert (
+            filtered == 3 and [m.text for m in driven.heard(PromptLine.Changed)][-1] == "~^pod.*web-[01]|vm1"
+        )
+        await driven.press("enter")
+        await driven.press("slash", "home", "exclamation_mark", "enter")
+        await driven.until(lambda: len(table.shown()) == everything - filtered)
+        assert "web-0" not in driven.text()
+        await driven.press("n")
+        assert table.cursor == 1
+        await driven.press("N")
+        assert table.cursor == 0 and table.filter.words
+        await driven.press("escape")
+        await driven.until(lambda: len(table.shown()) == everything)
+        await driven.press("slash")
+        await driven.paste("([")
+        await driven.sees("([")
+        await driven.press("enter")
+        await driven.until(lambda: "([" in table.filter.text)
+
+
+# -- help, palette ------------------------------------------------------------------------------------------------
+
+
+@drives("app.help", "text.filter")
+async def test_help_lists_the_current_keys(running: Running) -> None:
+    async with running((120, 40), open_session=open_model, settings=Settings(keys={"raw": "X"})) as driven:
+        await driven.press("question_mark")
+        summaries = [command.summary for command in PodsScreen.commands if command.shortcut]
+        await driven.sees("X Raw output", *summaries)
+        await driven.press("slash")
+        await driven.paste("All views")
+        await driven.press("enter")
+        await driven.sees("1 line matches")
+
+
+async def test_the_palette_gives_every_command_of_the_place(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.press("ctrl+p")
+        await driven.until(lambda: len(driven.app.screen_stack) == 2)
+        await driven.paste("Go to Console")
+        assert "🔎" not in await driven.sees("Go to Console", ":console")
+        await driven.press("down", "enter")
+        await driven.until(lambda: driven.app.current_mode == "console")
+
+
+# -- copies, files, texts -----------------------------------------------------------------------------------------
+
+
+@drives("app.copy")
+async def test_y_copies_the_line_under_the_cursor(running: Running, tmp_path: Path) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.press("g", "y")
+        await driven.sees("to the terminal; also in")
+        copied = (tmp_path / "state" / "clip.txt").read_text()
+        assert copied == "default/client"
+        await driven.press("j")
+        await driven.command("copy")
+        await driven.until(lambda: (tmp_path / "state" / "clip.txt").read_text() == "default/completed")
+
+
+async def test_a_long_error_can_be_copied_and_a_short_one_is_a_line(running: Running, tmp_path: Path) -> None:
+    async with running(open_session=open_model, settings=Settings(clipboard="file")) as driven:
+        driven.app.screen.notices.show_error(UsageError("Nothing [/foo] fits.", "Name another."))
+        await driven.sees("Nothing [/foo] fits. Name another.", "coredns")
+        command = "kubectl exec " + "'[/foo]' " * 40
+        driven.app.screen.notices.show_error(UsageError("Nothing else fits.", command))
+        await driven.sees("Nothing else fits.")
+        await driven.press("G", "y")
+        await driven.sees("Copied ")
+        assert command.strip() in (tmp_path / "state" / "clip.txt").read_text()
+
+
+@drives("app.save")
+async def test_s_offers_a_path_and_saves_all_that_the_list_holds(
+    running: Running, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    home, here = tmp_path / "home", tmp_path / "here"
+    home.mkdir()
+    here.mkdir()
+    monkeypatch.setenv("HOME", str(home))
+    monkeypatch.chdir(here)
+    async with running(open_session=open_model) as driven:
+        await driven.press("s")
+        assert prompt(driven).field.value.startswith("save ~/ko-tui-pods-")
+        await driven.press("escape")
+        assert not [*home.iterdir()], "nothing is written before Enter"
+        await driven.press("s", "enter")
+        await driven.sees("Saved to ")
+        (saved,) = home.glob("ko-tui-pods-*.txt")
+        text = saved.read_text()
+        assert text.count("\n") == len(driven.app.screen.table.shown()) + 1
+        await driven.command(f"save {saved}")
+        await driven.sees("File exists")
+        assert saved.read_text() == text
+        await driven.command(f"save {tmp_path}/nowhere/x.txt")
+        await driven.sees("Cannot write")
+        await driven.command("save mine.txt")
+        await driven.until(lambda: (here / "mine.txt").exists())
+        await driven.press("s")
+        assert prompt(driven).field.value.startswith(f"save {here}/ko-tui-pods-"), "the folder used last"
+
+
+@drives("app.exact", "app.raw", "app.refresh")
+async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        before = len([m for m in driven.heard(TaskResult) if m.topic == "inventory"])
+        await driven.press("r")
+        await driven.until(
+            lambda: len([m for m in driven.heard(TaskResult) if m.topic == "inventory"]) > before
+        )
+        await driven.press("question_mark", "R")
+        await driven.sees("No raw output")
+        await driven.command("shell")
+        await driven.sees("No command was run")
+
+
+# -- themes, contexts, the mouse, leaving -------------------------------------------------------------------------
+
+
+@drives("app.theme", "app.context", "app.mouse", "app.quit")
+async def test_commands_without_a_key_are_given_by_name(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        for theme in ("ansi", "ko-day", "ko-night"):
+            await driven.command(f"theme {theme}")
+            await driven.sees(f"Theme: {theme}.")
+        await driven.command("theme nowhere")
+        await driven.sees("Unknown theme: nowhere")
+        await driven.command("ctx")
+        await driven.sees("Usage: :ctx NAME")
+        await driven.command("mouse")
+        await driven.sees("Mouse support off: select text with the terminal.")
+        await driven.command("mouse")
+        await driven.sees("Mouse support on.")
+        await driven.press("q")
+        await driven.sees("Quit ko-tui?")
+        await driven.press("escape")
+        await driven.command("q")
+        await driven.until(lambda: driven.app.return_value == 0)
+
+
+# -- keys of one's own --------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("keys", "expected"),
+    [
+        ({}, []),
+        ({"capture": "f11"}, []),
+        ({"capture": "t"}, ["t is assigned to trace and capture"]),
+        ({"capture": "t", "trace": "c"}, []),
+        ({"capture": "?"}, ["question_mark is assigned to help and capture"]),
+        ({"pods.capture": "K"}, ["'pods.capture'. Did you mean capture?"]),
+        ({"capture": "notakey"}, ["Unknown key for capture in [keys]: 'notakey'"]),
+        ({"capture": "ctrl+b"}, ["ctrl+b for capture is reserved for tmux"]),
+    ],
+)
+def test_keymap_problems(keys: dict[str, str], expected: list[str]) -> None:
+    for problem, text in zip(keymap_problems(keys), expected, strict=True):
+        assert text in problem
+
+
+def test_keys_get_the_names_of_textual() -> None:
+    assert textual_keymap({"a": "?, B,ctrl+k"}) == {"a": "question_mark,B,ctrl+k"}
+
+
+@drives("pods.capture")
+async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
+    async with running(
+        (120, 40), open_session=open_model, settings=Settings(keys={"capture": "t"})
+    ) as driven:
+        await driven.until(lambda: [n for n in driven.app._notifications if "is assigned" in n.message])
+        await driven.press("t")
+        await driven.until(lambda: driven.app.current_mode == "capture")
+
+
+# -- moving in any list -------------------------------------------------------------------------------------------
+
+
+@drives("list.down", "list.up", "list.page-down", "list.page-up", "list.half-down", "list.half-up", "list.top",
+        "list.bottom", "list.left", "list.right")  # fmt: skip
+async def test_lists_move_by_arrows_pages_and_as_in_vim(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        table = driven.app.screen.table
+        last = len(table.shown()) - 1
+        page = table.page
+        await driven.press("g")
+        steps = [
+            ("j", 1), ("down", 2), ("k", 1), ("up", 0), ("G", last), ("g", 0), ("end", last), ("home", 0),
+            ("pagedown", page), ("pageup", 0), ("space", page), ("home", 0), ("ctrl+f", page), ("pageup", 0),
+            ("ctrl+d", page // 2), ("ctrl+u", 0),
+        ]  # fmt: skip
+        for key, wanted in steps:
+            await driven.press(key)
+            assert table.cursor == wanted, key
+        assert {m.index for m in driven.heard(LineView.Moved)} >= {0, 1, page, last}
+        driven.app.screen.show_text("raw", "wider than the screen " * 10)
+        await driven.sees("wider than")
+        view = driven.app.screen.list_view()
+        await driven.press("l")
+        assert view.shift == 8
+        await driven.press("h", "h")
+        assert view.shift == 0
+
+
+# -- a real terminal ----------------------------------------------------------------------------------------------
+
+
+@pytest.mark.e2e
+@pytest.mark.skipif(bool(why_unavailable()), reason="no tmux")
+def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -> None:
+    with Terminal([*PROGRAM, ON_MODEL, "--no-mouse"], tmp_path) as terminal:
+        terminal.wait("client", "snapshot")
+        assert terminal.flag("mouse_any_flag") == "0"
+        terminal.type(":mouse")
+        terminal.keys("Enter")
+        terminal.wait("Mouse support on.")
+        until(lambda: terminal.flag("mouse_any_flag") == "1", "the mouse taken")
+        terminal.type(":mouse")
+        terminal.keys("Enter")
+        terminal.wait("Mouse support off: select text with the terminal.")
+        until(lambda: terminal.flag("mouse_any_flag") == "0", "the mouse given")
+
+
+async def test_the_trace_shows_its_best_keys_at_80_columns(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        await driven.traced("default/server prod/api tcp 80")
+        bar = driven.text().splitlines()[-1]
+        assert all(words in bar for words in ("w why not", "o object", "e edit", "P flow", "? help")), bar
+
+
+@drives("app.explain")
+async def test_text_of_several_lines_is_explained_where_it_is_pasted(
+    running: Running, tmp_path: Path
+) -> None:
+    log = "2026-01-12T06:26:04.470Z|00064|chassis|INFO|Need to specify an encap type and ip\n"
+    async with running((100, 30)) as driven:
+        driven.app.post_message(Paste(log * 2))
+        await driven.sees("This node has no tunnel address")
+        await driven.press("escape")
+        (tmp_path / "log.txt").write_text(log)
+        await driven.command(f"explain {tmp_path / 'log.txt'}")
+        await driven.sees("Log lines: 1", "This node has no tunnel address")
+
+
+@drives("explanation.object", "explanation.trace")
+async def test_an_explanation_leads_to_its_objects_and_its_packet(running: Running) -> None:
+    ends = (
+        "src=10.16.0.13 dst=10.16.0.12 sport=4000 dport=80 src=10.16.0.12 dst=10.16.0.13 sport=80 dport=4000"
+    )
+    async with running((100, 30), open_session=open_model) as driven:
+        await driven.press("colon")  # also where a line is typed
+        driven.app.post_message(Paste(f"$ conntrack -L\ntcp 6 118 SYN_SENT {ends}\n"))
+        await driven.sees("Tracked connections: 1", "Pod default/web-1")
+        await driven.press("o")
+        await driven.sees("name: web-1")
+        await driven.press("escape", "t")
+        await driven.sees("default/web-1 ", "Delivered to default/web-0")

@@ -1,0 +1,562 @@
+"""The pods: every command of the place, columns that are kept, rows that change, and details part by part."""
+
+from __future__ import annotations
+
+import re
+import threading
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import pod_endpoints
+from ko_tui.backend.access.cluster.label_selectors import selector_matches
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
+from ko_tui.config import Settings
+from ko_tui.screens.inventory.column_dialog import ColumnChoice, ColumnList
+from ko_tui.screens.inventory.pod_updates import InventoryChanged
+from ko_tui.screens.inventory.pods import PodListing, PodsScreen
+from ko_tui.screens.tasks import TaskResult
+from ko_tui.widgets.commands import BY_MODE
+from ko_tui.widgets.line_table import haystack_of
+from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.prompt import PromptLine
+from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
+from tests.integration.screens.driving import drives
+from tests.integration.screens.recorded import OPTIONS, Recorded, kube
+from tests.support.saved import open_model
+
+ROOM_FOR_KIND = (160, 30)  # long problems in NETWORK take its place on a narrower screen
+
+
+def screen_of(driven: Driven) -> PodsScreen:
+    assert isinstance(driven.app.screen, PodsScreen)
+    return driven.app.screen
+
+
+async def all_states(driven: Driven) -> None:
+    """Wait for the last of the states, which changes what the worst problem is."""
+    await driven.until(lambda: "connections" in screen_of(driven).state_reader.parts_read)
+
+
+def titles(driven: Driven) -> list[str]:
+    return [column.title for column in screen_of(driven).table.columns]
+
+
+class Slow(Recorded):
+    """Pods come in pages of 150, each when it is let through; ``breaks`` ends the list after as many of them."""
+
+    def __init__(self, pods: int) -> None:
+        super().__init__()
+        self.objects = {**self.objects, "pods": [a_pod(f"p-{n:04}") for n in range(pods)]}
+        self.through = threading.Semaphore(0)
+        self.breaks = 0
+
+    def list(self, resource: Resource, *, on_page: Any = None, **wanted: Any) -> Listing:
+        if resource.plural != "pods" or on_page is None:
+            return super().list(resource, on_page=on_page, **wanted)
+        pods = self.objects["pods"]
+        for page, start in enumerate(range(0, len(pods), 150)):
+            assert self.through.acquire(timeout=30)
+            if self.breaks and page == self.breaks:
+                raise ApiUnavailableError("It went away.")
+            on_page(pods[start : start + 150])
+        return Listing(pods, "7")
+
+
+async def test_details_and_the_typed_filter_belong_to_the_row_in_sight(running: Running) -> None:
+    async with running() as driven:
+        await driven.press("d", "/")
+        await driven.paste("default web-0")
+        await driven.sees("Pod default/web-0")
+        await driven.press("enter", "/", "d", "b", "enter")
+        assert screen_of(driven).filter_text() == "db", "what is typed replaces the filter"
+        await driven.sees("Pod prod/db-0")
+
+
+async def test_a_long_list_is_there_from_its_first_page_on(running: Running) -> None:
+    source = Slow(400)
+    async with running(open_session=opened(source), settle=False) as driven:
+        source.through.release()
+        await driven.sees("150 so far", "p-0001", "listing pods")
+        assert "connecting" not in driven.text() and screen_of(driven).table.count == 150
+        await driven.press("j", "j")
+        source.through.release()
+        await driven.sees("300 so far")
+        source.through.release()
+        await driven.until(lambda: screen_of(driven).inventory, "all of it")
+        chosen = screen_of(driven).table.current
+        assert chosen is not None and chosen.name == "p-0002"
+        assert "so far" not in driven.text()
+
+
+async def test_a_list_that_breaks_off_keeps_what_came(running: Running) -> None:
+    source = Slow(400)
+    source.breaks = 1
+    async with running(open_session=opened(source), settle=False) as driven:
+        source.through.release(2)
+        await driven.sees("150 so far", "p-0001", "The API server cannot be reached")
+        source.breaks = 0
+        source.through.release(3)
+        await driven.press("r")
+        await driven.until(lambda: screen_of(driven).inventory, "all of it")
+        assert "so far" not in driven.text()
+
+
+@pytest.mark.parametrize(("lang", "count"), [("en", "52 items"), ("zh", "52 项")])
+async def test_a_narrow_list_has_whole_states_and_counts_items(
+    running: Running, lang: str, count: str
+) -> None:
+    """The list has Services too: their endpoints are something else."""
+    async with running((80, 24), open_session=open_model, settings=Settings(lang=lang)) as driven:
+        lines = driven.text().splitlines()
+        assert count in lines[1]
+        ended = next(line for line in lines if " completed " in line)
+        assert "10.16.0.50" in ended and "Succeeded" in ended
+        for key in ("prod/db-0", "svc/default/web", "node//kube-ovn-worker2"):
+            screen_of(driven).filter_changed(key)
+            assert [end.key for end in screen_of(driven).table.shown()] == [key]
+
+
+# -- every command ---------------------------------------------------------------------------------------------
+
+
+@drives("pods.trace-from", "pods.trace-to", "pods.capture")
+async def test_a_pod_is_traced_from_and_to_and_captured(running: Running) -> None:
+    async with running((120, 40)) as driven:
+        chosen = screen_of(driven).table.current
+        assert chosen is not None
+        await driven.press("t")
+        await driven.until(lambda: driven.app.current_mode == "trace")
+        await driven.sees(chosen.key)
+        await driven.press("escape", "escape", "2")
+        await driven.until(lambda: driven.app.current_mode == "pods")
+        await driven.press("j", "T")
+        await driven.until(lambda: driven.app.current_mode == "trace")
+        await driven.press("escape", "escape", "2")
+        await driven.until(lambda: driven.app.current_mode == "pods")
+        await driven.press("c")
+        await driven.until(lambda: driven.app.current_mode == "capture")
+
+
+@drives("pods.trace-from")
+async def test_a_service_sends_nothing(running: Running) -> None:
+    async with running() as driven:
+        screen_of(driven).filter_changed("~^svc ")
+        await driven.press("t")
+        await driven.sees("A Service cannot send packets")
+        assert driven.app.current_mode == "pods"
+
+
+@drives("pods.details")
+async def test_the_details_of_a_pending_pod_tell_why_it_has_no_network(running: Running) -> None:
+    async with running((160, 48), open_session=open_model) as driven:
+        screen_of(driven).filter_changed("pending")
+        await driven.press("d")
+        await driven.sees("pending is not scheduled", "3 Insufficient")
+
+
+@drives("pods.details", "pods.pane")
+async def test_details_come_part_by_part_and_errors_stand_in_their_place(running: Running) -> None:
+    source = Recorded()
+    async with running((120, 60), open_session=opened(source)) as driven:
+        await driven.press("d")
+        await driven.sees("Logical switch port", "Port binding", "Policies", "Services")
+        await driven.until(lambda: "loading" not in driven.text(), "every part has come")
+        topics = {m.topic for m in driven.heard(TaskResult)}
+        assert {"detail-services", "detail-policies", "detail-annotations"} <= topics
+        shown = driven.text()
+        assert "allocated" in shown and "No interface on" in shown
+        source.broken = ApiUnavailableError("It is away.")
+        await driven.press("j")
+        # Lists fail, single objects and rows do not.
+        await driven.sees("The API server cannot be reached", "allocated")
+        await driven.press("tab")
+        assert driven.app.focused is driven.app.screen.query_one("#details")
+        await driven.press("tab", "d")
+        await driven.until(lambda: not driven.app.screen.query_one("#details").display)
+
+
+@drives("pods.filter")
+async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(running: Running) -> None:
+    async with running() as driven:
+        await driven.press("slash")
+        await driven.type("plane batch")
+        await driven.until(lambda: driven.heard(PromptLine.Changed))
+        screen = screen_of(driven)
+        await driven.until(lambda: screen.table.closest or len(screen.table.matching) == 0)
+        await driven.settled()
+        await driven.until(lambda: screen.table.closest)
+        assert screen.table.shown()
+        for endpoint in screen.table.shown():
+            assert "plane" in endpoint.node and endpoint.namespace == "batch"
+
+
+@drives("pods.why-not", "pods.who")
+async def test_a_pod_without_network_tells_the_missing_step(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        screen = screen_of(driven)
+        screen.table.move_to([end.key for end in screen.table.shown()].index("default/client"))
+        await driven.press("W")
+        await driven.sees(":reach default/client tcp")  # no policy allows a port, and it serves none
+        await driven.press("escape")
+        screen.table.move_to([end.key for end in screen.table.shown()].index("vpc2/tenant-b"))
+        await driven.press("w")
+        await driven.sees("why vpc2/tenant-b", "tenant-b is not bound")
+        await driven.go(BY_MODE["status"])
+        await driven.sees("d tables", "1 problem")
+        await driven.press("enter")
+        await driven.sees("Status › why vpc2/tenant-b")
+
+
+async def test_the_answer_of_a_key_goes_with_the_next_move(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        screen = screen_of(driven)
+        screen.table.move_to(0)
+        screen.notices.show("No object for this line.", "warn")
+        await driven.sees("No object for")
+        await driven.press("j")
+        await driven.until(lambda: "No object for" not in driven.text())
+
+
+async def test_ids_are_found_whole_and_not_by_a_part(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        screen = screen_of(driven)
+        screen.filter_changed("/db")
+        assert [end.key for end in screen.table.shown()] == ["prod/db-0"]
+        uid = screen.table.shown()[0].uid
+        screen.filter_changed(uid)
+        await driven.until(lambda: [end.uid for end in screen.table.shown()] == [uid])
+
+
+@pytest.mark.slow
+@drives("pods.columns")
+async def test_columns_are_chosen_moved_sorted_by_and_kept(running: Running) -> None:
+    async with running(ROOM_FOR_KIND) as driven:
+        await driven.command("columns")
+        await driven.until(lambda: isinstance(driven.app.screen, ColumnChoice))
+        columns = driven.app.screen.query_one(ColumnList)
+        await driven.press("space", "j", "j", "J")
+        assert columns.current == "NAME" and columns.titles[:4] == ["KIND", "NAMESPACE", "IP", "NAME"]
+        await driven.press("enter")
+        await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
+        assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]
+        assert driven.text().splitlines()[3].split()[1:4] == ["NAMESPACE", "IP", "NAME"]
+    async with running((100, 30)) as driven:
+        assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]
+        await driven.command("columns auto")
+        await driven.until(lambda: titles(driven)[0] == "KIND")
+
+
+@drives("pods.columns", "pods.sort-by")
+async def test_columns_and_order_by_name(running: Running) -> None:
+    async with running((100, 30)) as driven:
+        await driven.command("columns name,ip,lsp")
+        await driven.until(lambda: titles(driven) == ["NAME", "IP", "LSP"])
+        await driven.command("sort name down")
+        names = [e.name for e in screen_of(driven).table.shown()]
+        await driven.until(lambda: screen_of(driven).table.sorted_by == 0)
+        names = [e.vm or e.name for e in screen_of(driven).table.shown()]
+        assert names[0] > names[-1]
+        await driven.command("sort colour")
+        await driven.sees("Unknown column: COLOUR")
+        await driven.command("columns name,colour")
+        await driven.sees("Unknown column: COLOUR")
+
+
+@drives("pods.problems")
+async def test_problems_come_first_with_their_reason(running: Running) -> None:
+    async with running((80, 24), open_session=open_demo, timing=ALL_POD_STATES) as driven:
+        await all_states(driven)
+        await driven.press("exclamation_mark", "j")
+        await driven.sees("vpc2/tenant-b: ✖ no interface on the node")
+        assert "✖ no interface on the node" in driven.text().splitlines()[5]
+        await driven.press("enter")
+        await driven.until(
+            lambda: "✖ no interface on the node" in driven.text().splitlines()[13],
+            "in the pane",
+        )
+        await driven.press("escape", "G")
+        await driven.sees("Fault 1 of 4")
+        await driven.press("slash", *"/underlay", "enter", "1", "2", "exclamation_mark")
+        await driven.sees("default/web-0: ✖ cannot reach DNS")
+
+
+@pytest.mark.slow
+@drives("pods.groups", "groups.by", "groups.filter")
+async def test_workloads_and_namespaces_have_the_worst_state_of_their_pods(running: Running) -> None:
+    async with running((80, 24), open_session=open_model, timing=ALL_POD_STATES) as driven:
+        await all_states(driven)
+        await driven.press("B")
+        await driven.until(
+            lambda: driven.text().splitlines()[5].startswith("│ vpc2        tenant-b"), "the worst"
+        )
+        await driven.press("B")
+        await driven.until(
+            lambda: "✖ no interface on the node" in driven.text().splitlines()[6],
+            "of a namespace",
+        )
+        await driven.press("B")
+        await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
+        await driven.press("B", "B")
+        await driven.press("slash")
+        await driven.type("kube")
+        await driven.press("enter", "enter")
+        await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
+        await driven.until(
+            lambda: {end.namespace for end in screen_of(driven).table.shown()} == {"kube-system"}
+        )
+
+
+async def test_sorting_in_the_window(running: Running) -> None:
+    async with running(ROOM_FOR_KIND) as driven:
+        await driven.command("columns")
+        await driven.press("j", "j", "s")
+        await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
+        table = screen_of(driven).table
+        assert table.columns[table.sorted_by].title == "NAME"
+
+
+# -- rows that change ------------------------------------------------------------------------------------------
+
+
+class Changing(Recorded):
+    """A source whose watch of pods gives what a test puts in."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.events: list[WatchEvent] = []
+        self.more = threading.Condition()
+
+    def happen(self, *events: WatchEvent) -> None:
+        with self.more:
+            self.events += events
+            self.more.notify_all()
+
+    def watch(self, resource: Resource, *, cancel: Cancel | None = None, **_: Any) -> Iterator[WatchEvent]:
+        assert cancel is not None
+        cancel.on_cancel(lambda: self.happen())
+        seen = 0
+        while not cancel.cancelled:
+            with self.more:
+                self.more.wait_for(lambda at=seen: cancel.cancelled or len(self.events) > at, timeout=30)
+                found = self.events[seen:]
+                seen += len(found)
+            if resource.plural == "pods":
+                yield from found
+
+
+def a_pod(name: str, phase: str = "Running", namespace: str = "default") -> KubeObject:
+    notes = {"ovn.kubernetes.io/ip_address": "10.16.7.7", "ovn.kubernetes.io/logical_switch": "ovn-default"}
+    metadata = {"name": name, "namespace": namespace, "uid": f"uid-{name}", "annotations": notes}
+    return kube(metadata=metadata, spec={"nodeName": "n"}, status={"phase": phase})
+
+
+@pytest.fixture
+def changing() -> Changing:
+    return Changing()
+
+
+def opened(source: Recorded) -> Any:
+    return lambda: Cluster(source, OPTIONS)  # type: ignore[arg-type]
+
+
+async def test_news_move_neither_cursor_nor_lines(running: Running, changing: Changing) -> None:
+    async with running((80, 16), open_session=opened(changing)) as driven:
+        screen = screen_of(driven)
+        await driven.press("G", "k", "k")
+        chosen, top = screen.table.current, round(screen.table.scroll_y)
+        assert chosen is not None and top
+        line = screen.table.cursor - top
+        changing.happen(*(WatchEvent("ADDED", a_pod(f"aaa-{n}")) for n in range(3)))
+        await driven.until(
+            lambda: driven.heard(InventoryChanged) and len(screen.table.matching) == len(screen.table.order)
+        )
+        await driven.until(lambda: any(e.name == "aaa-2" for e in screen.table.shown()))
+        screen.table.read_again()  # as when the states of networks arrive
+        assert screen.table.current == chosen
+        assert screen.table.cursor - round(screen.table.scroll_y) == line
+        assert not driven.heard(LineView.Chosen)
+
+
+async def test_many_changes_are_painted_in_batches(running: Running, changing: Changing) -> None:
+    async with running(open_session=opened(changing)) as driven:
+        screen = screen_of(driven)
+        count = screen.table.count
+        changing.happen(*(WatchEvent("ADDED", a_pod(f"load-{n:04d}")) for n in range(1500)))
+        changing.happen(*(WatchEvent("DELETED", a_pod(f"load-{n:04d}")) for n in range(1400)))
+        await driven.until(lambda: screen.table.count == count + 100, "all changes taken in")
+        assert len(driven.heard(InventoryChanged)) < 20
+        assert {e.name for e in screen.table.shown() if e.name.startswith("load")} == {
+            f"load-{n:04d}" for n in range(1400, 1500)
+        }
+
+
+async def test_a_lost_watch_counts_down_and_its_end_takes_the_banner_away(
+    running: Running, changing: Changing
+) -> None:
+    async with running((120, 24), open_session=opened(changing)) as driven:
+        gone = ApiUnavailableError("The connection was refused.")
+        lost = WatchEvent("LOST", None, error=gone, retry=600.0)
+        changing.happen(lost)
+        changing.happen(lost)
+        await driven.sees("Connection lost: data is stale", "Retrying in ", "connection was refused")
+
+        def left() -> int:
+            found = re.search(r"Retrying in (\d+) s", driven.text())
+            return int(found[1]) if found else 0
+
+        first = left()
+        await driven.until(lambda: 0 < left() < first, "the seconds to go down")
+        assert not screen_of(driven).updates.live and "client" in driven.text()
+        changing.happen(WatchEvent("BACK", None))
+        await driven.until(lambda: screen_of(driven).updates.live)
+        assert "stopped" not in driven.text()
+
+
+async def test_one_may_leave_while_the_watch_is_lost(running: Running, changing: Changing) -> None:
+    async with running((120, 24), open_session=opened(changing)) as driven:
+        for _ in range(2):
+            changing.happen(WatchEvent("LOST", None, error=ApiUnavailableError("It is away."), retry=600.0))
+        await driven.sees("Connection lost: data is stale")
+
+
+async def test_a_saved_cluster_is_as_old_as_it_is(running: Running) -> None:
+    from tests.integration.screens.recorded import open_recorded
+
+    async with running(open_session=lambda: open_recorded(kind="snapshot")) as driven:
+        assert not screen_of(driven).updates.live
+        assert "live" not in driven.text().splitlines()[1]
+
+
+# -- the table by itself ---------------------------------------------------------------------------------------
+
+
+async def test_a_table_of_changes_is_the_table_of_the_result(running: Running, changing: Changing) -> None:
+    """Whatever comes, sorted and filtered as it may be: the rows are those of a list made anew."""
+    import random
+
+    dice = random.Random(7)
+    async with running(open_session=opened(changing)) as driven:
+        table = screen_of(driven).table
+        there: dict[str, Any] = {}
+        table.show(())
+        for step in range(400):
+            if step % 40 == 13:
+                table.sort_by(dice.choice((-1, 2, 5)))
+            if step % 50 == 17:
+                table.set_filter(dice.choice(("", "pod-1", "!pod-2", "^pod .*Running")))
+            name = f"pod-{dice.randrange(60)}"
+            rows = (
+                ()
+                if dice.random() < 0.4
+                else tuple(pod_endpoints(a_pod(name, dice.choice(("Running", "Pending")))))
+            )
+            if rows:
+                there[f"uid-{name}"] = rows
+            else:
+                there.pop(f"uid-{name}", None)
+            table.apply({f"uid-{name}": rows})
+            wanted = [row for rows in there.values() for row in rows]
+            texts = [" ".join(c.text(row) for c in table.all_columns) for row in wanted]
+            let_through = [wanted[i] for i in table.filter.keep(texts)]
+            assert sorted(e.key for e in table.shown()) == sorted(e.key for e in let_through)
+            if table.sorted_by >= 0:
+                of = table.columns[table.sorted_by].text
+                keys = [of(row) for row in table.shown()]
+                assert keys == sorted(keys, reverse=table.reversed)
+
+
+@pytest.mark.parametrize(
+    ("selector", "fits"),
+    [
+        ({}, True),
+        (None, False),
+        ({"matchLabels": {"app": "web"}}, True),
+        ({"matchLabels": {"app": "db"}}, False),
+        ({"matchExpressions": [{"key": "app", "operator": "In", "values": ["web", "db"]}]}, True),
+        ({"matchExpressions": [{"key": "app", "operator": "NotIn", "values": ["web"]}]}, False),
+        ({"matchExpressions": [{"key": "old", "operator": "NotIn", "values": ["x"]}]}, True),
+        ({"matchExpressions": [{"key": "app", "operator": "Exists"}]}, True),
+        ({"matchExpressions": [{"key": "app", "operator": "DoesNotExist"}]}, False),
+        ({"matchLabels": {"app": "web"}, "matchExpressions": [{"key": "x", "operator": "Exists"}]}, False),
+    ],
+)
+def test_selectors(selector: Any, fits: bool) -> None:
+    assert selector_matches(selector, {"app": "web"}) is fits
+
+
+@drives("app.namespace", "go.pods")
+async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running: Running) -> None:
+    aliases = {"clients": "pods -l role=client"}
+    async with running((80, 24), open_session=open_model, settings=Settings(aliases=aliases)) as driven:
+        table = screen_of(driven).table
+
+        async def shows(line: str, *keys: str) -> None:
+            await driven.command(line)
+            await driven.until(lambda: [e.key for e in table.shown()] == [*keys], f"{line}: {keys}")
+
+        await shows("ns prod", "prod/api-6b9f7", "prod/db-0")
+        await shows("ns all", *(e.key for e in table.rows))
+        await shows("pods -l role=client", "default/client")
+        await driven.sees("/-l role=client", "1 of 52")
+        await shows("pods -n default -l 'app in (web)' web", "default/web-0", "default/web-1")
+        await shows("svc -n default kube", "svc/default/kubernetes")
+        await shows("no worker2", "node//kube-ovn-worker2")
+        await shows("clients", "default/client")
+        await driven.press("escape")
+        assert len(table.shown()) == 52
+
+
+async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        table = screen_of(driven).table
+        first, nic = (e for e in table.rows if e.name == "multi")
+        other = replace(first, lsp="", why_untraceable="its network comes from another CNI")
+        for rows in ([other], [other, nic]):
+            assert driven.app.current_mode == "pods"
+            table.show(rows)
+            await driven.press("t")
+        await driven.until(lambda: driven.app.current_mode == "trace")
+        await driven.sees("default/multi")
+
+
+async def test_pods_without_arguments_shows_all_and_its_key_keeps_the_filter(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.sees("default")
+        every = len(screen_of(driven).table.matching)
+        driven.app.screen.run_line("pods -n prod")
+        await driven.until(lambda: 0 < len(screen_of(driven).table.matching) < every, "those of prod")
+        few = len(screen_of(driven).table.matching)
+        await driven.press("1", "2")
+        await driven.until(lambda: driven.app.current_mode == "pods")
+        assert len(screen_of(driven).table.matching) == few
+        driven.app.screen.run_line("pods")
+        await driven.until(lambda: len(screen_of(driven).table.matching) == every, "all again")
+
+
+async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: Running) -> None:
+    async with running() as driven:
+        screen = driven.app.screen
+        inventory = screen.inventory
+        screen.notices.show("Capture: The capture failed.", "bad")
+        screen.show_result(PodListing(inventory, haystack_of(inventory.endpoints, screen.table.all_columns)))
+        assert "Capture: The capture failed." in driven.text()
+        await driven.press("r")  # has messages of its own, and leaves none
+        await driven.until(lambda: screen.inventory is not inventory)
+        await driven.settled()
+        assert "refreshed" not in driven.text() and "Capture:" not in driven.text()
+
+
+@pytest.mark.slow
+async def test_a_problem_far_down_the_list_is_not_cut(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in ("widgets.line_table", "screens.inventory.pods"):
+        monkeypatch.setattr(f"ko_tui.{module}.SAMPLE_ROWS", 1)
+    async with running(size=(200, 50), open_session=open_demo, timing=ALL_POD_STATES) as driven:
+        await all_states(driven)
+        assert re.search(r"prod/np1 blocks \d+ of \d+ sources", driven.text())

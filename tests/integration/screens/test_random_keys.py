@@ -1,0 +1,115 @@
+"""No key and no answer ends the program, also when it reaches a screen that is not built yet or already gone."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+import pytest
+from textual.command import CommandList
+from textual.events import Key
+from textual.screen import Screen
+from textual.widget import Widget
+
+from ko_tui.widgets.prompt import PromptLine
+from tests.integration.screens.conftest import Driven, Running
+from tests.integration.screens.random_keys import session
+
+
+@pytest.fixture
+def building(monkeypatch: pytest.MonkeyPatch) -> asyncio.Event:
+    """Screens that open from now on get their widgets when this event is set."""
+    done = asyncio.Event()
+    mount = Widget.mount_composed_widgets
+
+    async def late(widget: Widget, widgets: list[Widget]) -> None:
+        if isinstance(widget, Screen):
+            await done.wait()
+        await mount(widget, widgets)
+
+    monkeypatch.setattr(Widget, "mount_composed_widgets", late)
+    return done
+
+
+async def open_unbuilt(driven: Driven, building: asyncio.Event) -> None:
+    """Go to another screen as ``:trace`` does: meanwhile the program reads keys."""
+    building.clear()
+    driven.app.screen.navigator.begin_visit("trace", "")
+    while driven.app.current_mode != "trace":
+        await asyncio.sleep(0)
+    assert not driven.app.screen.is_mounted
+
+
+async def test_a_command_waits_until_its_screen_is_built(running: Running, building: asyncio.Event) -> None:
+    building.set()
+    async with running() as driven:
+        await open_unbuilt(driven, building)
+        await driven.app.run_action("command_line", driven.app.screen)
+        building.set()
+        await driven.sees("enter run")
+
+
+async def test_the_program_ends_while_a_screen_is_built(running: Running, building: asyncio.Event) -> None:
+    building.set()
+    async with running() as driven:
+        await open_unbuilt(driven, building)
+        driven.app.exit(0)
+        building.set()
+        assert await driven.app._task is None
+
+
+async def test_a_key_for_the_command_line_while_the_program_ends(running: Running) -> None:
+    async with running() as driven:
+        driven.app.exit(0)
+        driven.app.screen.query_one(PromptLine).sign = ":"
+        driven.app.on_key(Key("e", "e"))
+
+
+async def test_two_quick_keys_close_one_window(running: Running) -> None:
+    async with running() as driven:
+        await driven.press("ctrl+p")
+        palette = driven.app.screen
+        palette.dismiss()
+        palette.dismiss()
+        await driven.until(lambda: driven.app.screen_stack == [driven.app.screen] != [palette])
+
+
+async def test_a_message_waits_until_its_screen_is_built(running: Running, building: asyncio.Event) -> None:
+    building.set()
+    async with running() as driven:
+        await open_unbuilt(driven, building)
+        driven.app.screen.notices.show("Capture stopped.")
+        building.set()
+        await driven.sees("Capture stopped.")
+
+
+async def test_a_page_key_before_the_palette_is_drawn(running: Running) -> None:
+    async with running() as driven:
+        await driven.press("ctrl+p")
+        palette = driven.app.screen
+        await driven.until(lambda: palette.query_one(CommandList).option_count)
+        palette.query_one(CommandList).display = False
+        await driven.until(lambda: not palette.query_one(CommandList).scrollable_content_region)
+        palette.query_one(CommandList)._line_cache.clear()
+        await driven.press("pagedown")
+
+
+async def test_a_palette_that_opens_behind_another_mode(running: Running, building: asyncio.Event) -> None:
+    building.set()
+    async with running() as driven:
+        here, screen = driven.app.current_mode, driven.app.screen
+        building.clear()
+        driven.app.action_command_palette()
+        screen.navigator.begin_visit("trace", "")
+        while driven.app.current_mode != "trace":
+            await asyncio.sleep(0)
+        building.set()
+        await driven.until(lambda: driven.app.screen.is_mounted)
+        await driven.app.switch_mode(here)
+        await driven.until(lambda: len(driven.app.screen_stack) == 1)
+
+
+async def test_random_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    for seed in (8, 10, 12):
+        await session(seed, 30)

@@ -1,0 +1,92 @@
+"""Who reaches it: from a line of Pods to every source, and on to the trace of one."""
+
+from __future__ import annotations
+
+import pytest
+
+from ko_tui.screens.reach import grid
+from ko_tui.screens.reach.sources import ReachScreen
+from ko_tui.screens.tasks import TaskResult
+from ko_tui.screens.trace.result import TraceScreen
+from tests.integration.screens.conftest import Running
+from tests.integration.screens.driving import drives
+from tests.support.saved import open_model
+
+
+@drives("pods.who", "reach.filter")
+async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        table = driven.app.screen.table
+        table.move_to([end.key for end in table.shown()].index("svc/default/web"))
+        await driven.press("W")
+        await driven.until(lambda: isinstance(driven.app.screen, ReachScreen))
+        await driven.sees("of 18 can connect", "No load balancer", "reachability of svc/default/w")
+        assert [m for m in driven.heard(TaskResult) if m.topic == "reach"]
+        await driven.press("slash")
+        await driven.type("dhcp")
+        await driven.press("enter")
+        await driven.sees("partly", "Fails for 10.16.0.12:8080")
+        await driven.press("enter")
+        await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
+        await driven.sees("Delivered to default/web-0", "Reply is lost")
+
+
+@drives("go.reach", "pods.who", "reach.object")
+async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> None:
+    async with running((120, 40), open_session=open_model) as driven:
+        table = driven.app.screen.table
+        table.move_to([end.key for end in table.shown()].index("prod/api-6b9f7"))
+        await driven.press("W")
+        await driven.sees("2 of 20 can connect", "NetworkPolicy prod/np1: Ingress rule 1")
+        await driven.sees("15 sources")
+        await driven.press("enter")
+        await driven.until(lambda: len(driven.app.screen.table.shown()) == 15, "each source of this reason")
+        await driven.press("o")
+        await driven.sees("kind: NetworkPolicy", "name: np1")
+        await driven.press("escape", "escape", "escape")
+        await driven.command("reach prod/api-6b9f7 tcp")
+        await driven.sees("needs a destination port")
+        await driven.type(":reach svc/default/web tcp ")
+        await driven.sees("tcp 80 ")
+        assert "http-alt" not in driven.text()  # which the Service does not have
+
+
+@drives("go.reach", "grid.by", "grid.filter", "cells.left", "cells.right", "list.choose")
+async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
+    every = grid.grid_targets
+    monkeypatch.setattr(
+        grid,
+        "grid_targets",
+        lambda session, **_: every(session, is_target=lambda end: end.name in ("empty", "hairpin")),
+    )
+    async with running((80, 24), open_session=open_model) as driven:
+        await driven.type(":reach")
+        await driven.press("enter")
+        await driven.sees("2 of 2 Services", "hairpin:80", "8 yes, 1 no, 1 unknown")
+        await driven.press("right")
+        await driven.sees("[8 yes, 1 no, 1 unknown]", "Static route", "default/web-0")
+        await driven.press("left", "right", "enter")
+        await driven.sees("default -> svc/default/hairpin:80", "8 of 12 can connect")
+        await driven.press("escape", "slash")
+        await driven.type("vpc2")
+        await driven.press("enter")
+        await driven.until(lambda: "prod" not in driven.text())
+        await driven.press("escape", "B")
+        await driven.sees("ovn-default")
+        await driven.press("B", "B")
+        await driven.sees("default/client")
+        await driven.press("G")
+        await driven.sees("vpc2/tenant-b")
+
+
+@drives("pods.reaches")
+async def test_the_services_that_a_pod_reaches(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        await driven.type("2/default/client")
+        await driven.press("enter")
+        await driven.choose("Services it can connect")
+        await driven.sees(
+            "reachable from default/client", "web:80           yes", "no  The Service has no ready"
+        )
+        await driven.press("enter")
+        await driven.sees("has no ready endpoint", "default/client -> svc/default/empty")

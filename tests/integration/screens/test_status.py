@@ -1,0 +1,370 @@
+"""The status: every command of the place, what is in sight at each size, and the dashboard, which only shows."""
+
+from __future__ import annotations
+
+import re
+import time
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.access.source import ApiUnavailableError
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.model import ChassisHealth, Health
+from ko_tui.backend.commands.status.overview import Overview
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.state.members import RaftMember
+from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.summary import ControlPlane
+from ko_tui.backend.network.control_plane.workloads import ComponentHealth
+from ko_tui.backend.network.subnets.rows.differences import VpcRows
+from ko_tui.config import Settings
+from ko_tui.errors import KoError
+from ko_tui.ovn.output.cluster_status import RaftStatus
+from ko_tui.render.lines import plain
+from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.health import health_lines
+from ko_tui.screens.status.dashboard import StatusScreen
+from ko_tui.screens.tasks import TaskResult
+from ko_tui.terminal.shown_cells import ShownCells
+from ko_tui.util.clock import now
+from ko_tui.widgets.prompt import PromptLine
+from tests.integration.screens.conftest import Driven, Running
+from tests.integration.screens.driving import drives
+from tests.integration.screens.recorded import open_recorded
+from tests.support.saved import open_model
+
+PODS = ("ovn-central-5f7b8d9c6d-2kx7p", "ovn-central-5f7b8d9c6d-8hq4z", "ovn-central-5f7b8d9c6d-vt5wn")
+
+
+def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) -> RaftMember:
+    status = RaftStatus(
+        "clustered",
+        status="cluster member",
+        role=role,
+        term=1234,
+        leader=leader,
+        nick=pod[-4:],
+        election_won_ms=7_300_000,
+        **more,
+    )
+    return RaftMember(pod, "node", True, status, "ok")
+
+
+def health(findings: int = 0, active: int = 2) -> Health:
+    """Three members; northd is active in the last pod unless said."""
+    members = [member(PODS[0], "leader", "self"), member(PODS[1]), member(PODS[2])]
+    states = ["standby", "standby", "standby"]
+    states[active] = "active"
+    plane = ControlPlane(
+        members={"nb": members, "sb": list(members)},
+        northd=[NorthdHealth(pod, "node", state, "") for pod, state in zip(PODS, states, strict=True)],
+        components=[ComponentHealth("ovs-ovn", "DaemonSet", 3, 2, 3, 0, ("kube-ovn:v1.12.22",))],
+        logical_flows=15,
+    )
+    chassis = [ChassisHealth("kube-ovn-worker", True, "172.18.0.3", 0, "connected", 1434)]
+    warnings = [
+        Finding(
+            Severity.WARNING, f"f{n}", f"Something is wrong, number {n}", "seen so", "it may hurt", "mend it"
+        )
+        for n in range(findings)
+    ]
+    series = {"logical_flows": (10.0, 20.0, 15.0)}
+    return Health(time.time(), plane=plane, chassis=chassis, findings=warnings, series=series)
+
+
+def lines(found: Health, width: int) -> list[str]:
+    return [plain(line) for line in health_lines(found, width)]
+
+
+@pytest.mark.parametrize("width", [80, 120, 160, 200])
+@pytest.mark.parametrize("active", [0, 1, 2])
+def test_who_leads_and_which_northd_is_active_is_in_sight(width: int, active: int) -> None:
+    shown = lines(health(active=active), width)
+    for number, pod in enumerate(PODS):
+        line = next(
+            text for text in shown if text.rstrip().endswith(("active", "standby")) and pod[-4:] in text
+        )
+        assert len(line) <= width, line
+        assert line.endswith("active" if number == active else "standby")
+        assert ("leader" in line) == (number == 0)
+
+
+def test_however_much_is_wrong_all_is_summed_up_on_top() -> None:
+    shown = lines(health(findings=20), 80)
+    assert shown[0].startswith(" ! ") or "Something is wrong, number 0" in shown[0]
+    for words in ("NB 3/3", "SB 3/3", "northd 1 active", "components 0/1", "nodes 1/1"):
+        assert words in shown[1]
+
+
+def test_two_leaders_and_a_silent_northd_are_told() -> None:
+    found = health()
+    found.plane.members["nb"][1] = member(PODS[1], "leader", "self")
+    found.plane.northd[2] = NorthdHealth(PODS[2], "node", "", "no answer within 5 s")
+    shown = lines(found, 160)
+    assert "NB 3/3, 2 leaders" in shown[1] and "northd 0 active" in shown[1]
+    assert any("northd: no answer within 5 s" in line for line in shown)
+    assert any("2 h ago" in line for line in shown)
+
+
+def test_a_wide_screen_says_whom_each_member_follows() -> None:
+    shown = lines(health(), 160)
+    head = next(line for line in shown if "DATABASES" in line)
+    assert head.count("LEADER") == 2 and head.count("STORAGE") == 2
+    assert all(len(line) <= 160 for line in shown if PODS[0][-4:] in line)
+
+
+def test_a_narrow_screen_says_it_below_and_what_the_columns_mean() -> None:
+    found = health()
+    found.plane.members["sb"][1] = replace(found.plane.members["sb"][1], storage="inconsistent data")
+    shown = lines(found, 80)
+    start = next(number for number, line in enumerate(shown) if "NB LEADER" in line)
+    table = shown[start : start + 4]
+    assert all(len(line) <= 80 for line in table)
+    assert table[0].count("ELECTED") == 2 and table[0].count("STORAGE") == 2
+    assert table[1].count("2 h ago") == 2 and table[2].count("aaaa") == 2 and "inconsi" not in table[1]
+    assert table[2].rstrip().endswith("incons…")
+    assert any("DISC" in line and "lost connections" in line for line in shown)
+
+
+@pytest.mark.parametrize(
+    ("values", "bars"), [((), 0), ((1.0,), 0), ((3.0, 3.0), 2), (tuple(map(float, range(100))), 30)]
+)
+def test_sparklines(values: tuple[float, ...], bars: int) -> None:
+    assert len(sparkline(values)) == bars
+
+
+# -- the screen ------------------------------------------------------------------------------------------------
+
+
+class Looked:
+    """A session whose health is what a test says."""
+
+    def __init__(self) -> None:
+        self.health = health(findings=3)
+        self.error: KoError | None = None
+        self.looks = 0
+
+    def open(self) -> Any:
+        session = open_recorded()
+
+        def answer(**_: Any) -> Health:
+            self.looks += 1
+            if self.error is not None:
+                raise self.error
+            return replace(self.health, taken_at=time.time())
+
+        session.told = answer  # type: ignore[attr-defined]
+        return session
+
+
+@pytest.fixture(autouse=True)
+def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let a session of ``Looked`` answer itself."""
+
+    def ask(session: Any, *, cancel: Any) -> Health:
+        return session.told() if hasattr(session, "told") else collect_health(session, cancel=cancel)
+
+    monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", ask)
+    # The Pods screen opens first, and its reads must not count.
+    monkeypatch.setattr(
+        "ko_tui.backend.commands.inventory.pod_survey.recent_health",
+        lambda session, _: session.cache.get("pods", lambda: collect_health(session)),
+    )
+
+
+async def at_status(driven: Driven) -> StatusScreen:
+    await driven.press("1")
+    await driven.until(lambda: isinstance(driven.app.screen, StatusScreen) and driven.app.screen.taken_at)
+    assert isinstance(driven.app.screen, StatusScreen)
+    return driven.app.screen
+
+
+@drives("status.filter", "status.pause")
+async def test_findings_are_walked_found_and_the_looking_paused(running: Running) -> None:
+    looked = Looked()
+    async with running((100, 30), open_session=looked.open) as driven:
+        screen = await at_status(driven)
+        assert [m for m in driven.heard(TaskResult) if m.topic == "health"]
+        places = []
+        for _ in range(2):
+            await driven.press("j")
+            places.append(screen.board.selected.check.key)
+        assert places == ["f1", "f2"]
+        await driven.press("slash")
+        await driven.type("wrong")
+        await driven.press("enter")
+        await driven.sees(" match")
+        assert driven.heard(PromptLine.Submitted)
+        await driven.command("pause")
+        await driven.sees("paused")
+        await driven.command("pause")
+        await driven.until(lambda: "paused" not in driven.text().splitlines()[1])
+
+
+async def test_a_snapshot_cannot_be_paused(running: Running) -> None:
+    async with running(
+        open_session=lambda: open_recorded(kind="snapshot"), settings=Settings(start="status")
+    ) as driven:
+        await driven.command("pause")
+        await driven.sees("Pause needs a live cluster")
+        assert not driven.app.screen.loader.paused
+
+
+async def test_y_copies_the_finding_whole_elsewhere_the_tile(running: Running) -> None:
+    looked = Looked()
+    command = "kubectl exec -n kube-system ovn-central-5f7b8d9c6d-2kx7p -- ovn-appctl -t ovn-northd resume"
+    looked.health.findings[1] = replace(looked.health.findings[1], next_step=command)
+    async with running((80, 24), open_session=looked.open) as driven:
+        screen = await at_status(driven)
+        await driven.press("j")
+        assert f"next: {command}\n" in screen.copy_text() and "number 1" in screen.copy_text()
+        await driven.press("left")
+        assert "NB 3/3" in screen.copy_text()
+
+
+async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(running: Running) -> None:
+    looked = Looked()
+    async with running((100, 30), open_session=looked.open) as driven:
+        screen = await at_status(driven)
+        await driven.press("j", "j")
+        looked.health = replace(
+            looked.health, findings=looked.health.findings[::-1][:2] + looked.health.findings[:1]
+        )
+        looks = looked.looks
+        await driven.press("r")
+        await driven.until(lambda: looked.looks > looks)
+        await driven.settled()
+        assert screen.board.selected.check.key == "f2"
+        looked.error = ApiUnavailableError("The connection was refused.")
+        await driven.press("r")
+        await driven.sees("The connection was refused", "Something is wrong, number 0", "NB 3/3")
+        assert "✔" not in await driven.sees("UNKNOWN", "No new result since")
+        looked.error = None
+        await driven.press("r")
+        await driven.until(lambda: "No new result" not in driven.text())
+
+
+@drives("app.raw", "app.exact", "app.save")
+async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    async with running((100, 30), open_session=Looked().open) as driven:
+        await at_status(driven)
+        await driven.command("shell")
+        await driven.sees("ko-tui --kube-ovn-namespace kube-system status --json")
+        await driven.press("escape", "R")
+        await driven.sees('"severity": "warning"')
+        await driven.press("escape", "s")
+        await driven.sees(":save ")
+        await driven.press("enter")
+        await driven.sees("Saved to")
+
+
+async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
+    looked = Looked()
+    settings = Settings(status_seconds=5)
+    async with running((100, 30), open_session=looked.open, settings=settings, dashboard=True) as driven:
+        assert isinstance(driven.app.screen, StatusScreen)
+        await driven.press("2", "f3", "6", "colon", "s", "y")
+        assert driven.app.current_mode == "status" and isinstance(driven.app.screen, StatusScreen)
+        assert "Saved" not in driven.text() and "opied" not in driven.text()
+        assert "Something is wrong, number 0" in driven.text()
+        assert "dashboard" in driven.text()
+        assert "2 Pods" not in driven.text(), "no key is shown that goes nowhere"
+        await driven.press("ctrl+p")
+        await driven.type("Go to Pods")
+        await driven.press("enter")
+        await driven.until(lambda: isinstance(driven.app.screen, StatusScreen))
+        assert driven.app.current_mode == "status"
+
+
+async def test_another_look_sends_the_cells_that_changed_alone(running: Running) -> None:
+    """Over SSH every byte is waited for, and the dashboard looks again every few seconds."""
+    looked = Looked()
+    async with running((120, 60), open_session=looked.open) as driven:
+        screen = await at_status(driven)
+        await driven.settled()  # the last change arrives by itself
+        await driven.sees("Last hour", "logical flows")
+        cells, rows = ShownCells(), range(screen.board.region.y + 1, screen.board.hour.region.y)
+
+        def sent() -> list[int]:
+            """Return the lines of the terminal to which something is sent, above the last hour, whose times move."""
+            update = screen._compositor.render_full_update()
+            moves = re.findall(r"\x1b\[(\d+);\d+H", cells.changes(update.render_segments(driven.app.console)))
+            return [line for line in map(int, moves) if line in rows]
+
+        assert {*sent()} == {*rows}
+        looked.health = replace(looked.health, plane=replace(looked.health.plane, logical_flows=4321))
+        await driven.press("r")
+        await driven.sees("4,321")
+        assert len({*sent()}) == 1
+
+
+@drives("status.pane")
+async def test_a_small_terminal_shows_every_member_whole(running: Running) -> None:
+    async with running((60, 30), open_session=open_model, settings=Settings(start="status")) as driven:
+        await driven.press("tab", "tab", "enter")  # the last hour, the first tile
+        shown = await driven.sees("NORTHD", "ovn-centr")
+        rows = [line.split() for line in shown.splitlines() if line.startswith(" ovn-centr")]
+        assert len(rows) == 3 and {row[-1] for row in rows} == {"active", "standby"}
+
+
+@drives("status.tables")
+async def test_counts_have_their_history(running: Running) -> None:
+    looked = Looked()
+    async with running((100, 60), open_session=looked.open) as driven:
+        await at_status(driven)
+        await driven.press("d")
+        shown = await driven.sees("COUNTS", "logical flows")
+        assert looked.looks == 1
+        line = next(text for text in shown.splitlines() if "logical flows" in text)
+        assert sparkline((10.0, 20.0, 15.0)) in line
+
+
+async def test_what_is_old_has_no_tick(running: Running) -> None:
+    async with running((100, 30), open_session=Looked().open) as driven:
+        screen = await at_status(driven)
+        await driven.sees("✔ NB 3/3")
+        screen.taken_at -= 180
+        screen.update_title()  # as its timer does
+        assert "✔" not in await driven.sees("UNKNOWN", "NB 3/3")
+        assert screen.has_class("-old")
+        await driven.press("2")
+        await driven.sees("client")
+        reader = driven.app.screen.state_reader
+        await driven.until(lambda: "findings" in reader.parts_read)
+        reader.survey.read_at["connections"] = now() - 190
+        driven.app.screen.update_title()
+        await driven.sees("checked 3 min ago")
+
+
+async def test_the_changes_are_read_again_when_a_difference_appears(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    reads: list[object] = []
+    monkeypatch.setattr("ko_tui.backend.commands.status.overview.read_changes", lambda *_: reads.append(None))
+    async with running((100, 30), open_session=Looked().open) as driven:
+        screen = await at_status(driven)
+        await driven.until(lambda: reads and "changes" not in screen.tasks)
+        count = len(reads)
+        missing = VpcRows(subject=row_subject("Vpc", "a"), type="missing", router="a", table="")
+        changed = replace(health(), checked=CheckResult([missing]))
+        screen.show_result(Overview(time.time(), changed))
+        await driven.until(lambda: len(reads) > count)
+
+
+async def test_the_cursor_stays_on_the_worst_problem_until_it_is_moved(running: Running) -> None:
+    looked = Looked()
+    async with running((80, 24), open_session=looked.open) as driven:
+        board = (await at_status(driven)).board
+        for key, selected in (("worse", "worse"), ("worst", "f0")):
+            finding = Finding(Severity.CRITICAL, key, f"Fault: {key}")
+            looked.health = replace(looked.health, findings=[finding, *looked.health.findings])
+            await driven.press("r")
+            await driven.sees(finding.title)
+            assert board.selected.check.key == selected
+            await driven.press("down")

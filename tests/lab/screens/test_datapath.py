@@ -1,0 +1,273 @@
+""""""
+
+from __future__ import annotations
+
+import json
+import re
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.config import Settings
+from ko_tui.render.flows.pipeline import flows_of
+from ko_tui.render.trace.export import FORMATS, export
+from ko_tui.screens.flows.logical import FlowsScreen
+from ko_tui.screens.flows.openflow import NodeFlowsScreen
+from ko_tui.screens.tasks import TaskError, TaskResult
+from ko_tui.screens.text import TextScreen
+from ko_tui.screens.trace.datapath import DatapathScreen
+from ko_tui.widgets.line_view import LineView
+from tests.integration.screens.conftest import Driven, Running
+from tests.integration.screens.driving import drives
+from tests.support.lab.places import until
+from tests.support.lab.release import ingress_table
+from tests.support.lab.running import RunningLab
+
+START = Settings(start="trace")
+
+lab = pytest.mark.lab
+SAME_NODE = "default/client default/server icmp"
+ACROSS = "default/client default/web-0 tcp 8080"
+
+
+def opening(running_lab: RunningLab):  # type: ignore[no-untyped-def]
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+
+    def opened() -> Cluster:
+        return open_session(options)
+
+    return opened
+
+
+def topics(driven: Driven) -> list[str]:
+    return [message.topic for message in driven.heard(TaskResult)]
+
+
+@lab
+@drives(
+    "trace.openflow",
+    "steps.unfold",
+    "datapath.pane",
+    "datapath.filter",
+)
+async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: RunningLab) -> None:
+    async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
+        await driven.traced(ACROSS)
+        await driven.press("F")
+        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen), "the tree")
+        await driven.settled()
+        screen = driven.app.screen
+        assert topics(driven).count("datapath") == 1 and not driven.heard(TaskError)
+        shown = driven.text()
+        assert re.search(r"(\d+) of \1 stages compared", shown)
+        assert "kube-ovn-worker  in via client.default" in shown and "ls_in_check_port_sec" in shown
+        assert "without effect: ls_in_apply_port_sec" in shown
+        assert "The logical trace matches the same flow." in shown
+        rows = len(screen.steps.rows)
+        await driven.press("z")
+        assert len(screen.steps.rows) > rows
+        await driven.press("z")
+        assert len(screen.steps.rows) == rows
+        await driven.press("slash")
+        await driven.paste("web-0.default")
+        await driven.press("enter")
+        assert screen.steps.current[0].node == "kube-ovn-worker2" and screen.steps.current[1] is None
+        await driven.sees("Datapath actions", "sent out of web-0.default")
+        moved = driven.heard(LineView.Moved)
+        assert moved and moved[-1].index == screen.steps.cursor
+        await driven.press("tab")
+        assert driven.app.focused is screen.query_one("#explanation")
+        await driven.press("tab", "r")
+        await driven.until(lambda: topics(driven).count("datapath") == 2)
+        assert "Refreshed." in driven.text()
+        for form, words in (("txt", "=== OpenFlow"), ("md", "## OpenFlow")):
+            exported = export(screen.result, FORMATS[f".{form}"], None, 0.0)
+            assert words in exported and "sent out of web-0.default" in exported
+        facts = json.loads(export(screen.result, "json", None, 0.0))
+        assert facts["openflow"]["agrees"] is True
+        assert facts["traced"]["at"] == "1970-01-01T00:00:00Z" and facts["traced"]["microflow"]
+        assert "kube-ovn-worker2  in via" in screen.save_text()
+        await driven.command("shell")
+        await driven.sees("ofproto/trace --ct-next trk,new")
+        assert "tun_metadata0=" in driven.app.screen.save_text()
+
+
+@pytest.mark.slow
+@lab
+@drives("trace.counts", "trace.no-counts", "datapath.counts")
+async def test_packets_are_counted_at_each_stage(running: Running, running_lab: RunningLab) -> None:
+    cluster = running_lab.cluster
+    async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
+        screen = await driven.traced(SAME_NODE)
+        await driven.command("counts")
+        await driven.until(lambda: screen.counters.current is not None, "the first count")
+        assert [t for t in topics(driven) if t in ("datapath", "counts")] == ["datapath", "counts"]
+        number = next(
+            i for i, s in enumerate(screen.result.explained.stages) if s.stage.name == "ls_in_l2_lkup"
+        )
+        first = screen.counters.current.stages[number]
+        assert first.grown is None
+        await driven.sees("Type :counts again", f"{first.packets:,}")
+        assert cluster.ping("default/client", "10.16.0.11", count=3)
+        switch = cluster.node_place("kube-ovn-worker")
+        match = f"table={ingress_table('ls_in_l2_lkup')},dl_dst=" + screen.result.plan.packet.eth_dst
+
+        def counted() -> bool:
+            said = switch.run("ovs-ofctl", "dump-flows", "br-int", match).stdout
+            found = [
+                int(part[10:]) for part in said.replace(",", " ").split() if part.startswith("n_packets=")
+            ]
+            return sum(found) >= first.packets + 3
+
+        until(counted, "the switch's own count")
+        await driven.command("counts")
+        await driven.until(lambda: topics(driven).count("counts") == 2)
+        assert (screen.counters.current.stages[number].grown or 0) >= 3
+        await driven.sees("see +", f"+{screen.counters.current.stages[number].grown}")
+        assert topics(driven).count("datapath") == 1
+        await driven.command("no-counts")
+        assert screen.counters.current is None and screen.stages.counts is None
+        await driven.press("F")
+        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
+        await driven.command("counts")
+        await driven.until(lambda: topics(driven).count("counts") == 3)
+        assert driven.app.screen.steps.counts
+
+
+@pytest.mark.slow
+@lab
+@drives("trace.logical", "datapath.logical", "datapath.flow", "openflow.logical")
+async def test_from_a_flow_to_its_logical_flow_and_back(running: Running, running_lab: RunningLab) -> None:
+    async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
+        screen = await driven.traced("default/client prod/db-0 tcp 80")
+        acl = screen.stages.current.stage
+        assert acl.name in ("ls_out_acl", "ls_out_acl_action")
+        await driven.press("F")
+        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
+        await driven.settled()
+        tree = driven.app.screen
+        assert tree.steps.current[1].uuid == acl.uuid  # the tree begins where the trace stood
+        await driven.press("P")
+        await logical_flow(driven, acl.uuid)
+        await driven.press("3")
+        await driven.until(lambda: driven.app.screen is tree)
+        await driven.press("F")
+        await driven.until(lambda: isinstance(driven.app.screen, NodeFlowsScreen))
+        await driven.until(lambda: driven.app.screen.shown)
+        await driven.settled()
+        flows = driven.app.screen
+        assert flows.node == "kube-ovn-worker"
+        assert {flow.cookie for flow in flows.shown_flows()} == {acl.uuid}
+        await driven.press("P")
+        await logical_flow(driven, acl.uuid)
+        await driven.press("3", "escape")
+        await driven.until(lambda: driven.app.screen is screen)
+        await driven.press("P")
+        await logical_flow(driven, acl.uuid)
+
+
+async def logical_flow(driven: Driven, uuid: str) -> None:
+    await driven.until(
+        lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at, "Pipeline"
+    )
+    await driven.settled()
+    assert uuid in [flow.uuid for flow in flows_of(driven.app.screen.selected_rule())]
+
+
+@pytest.mark.slow
+@lab
+@drives("trace.object", "datapath.object", "flows.object")
+async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: RunningLab) -> None:
+    async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
+        screen = await driven.traced("default/server prod/api tcp 80")
+        uuid = screen.result.explained.outcomes[0].decided.uuid
+        await driven.press("o")
+        await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
+        first = driven.app.screen.text
+        assert "kind: NetworkPolicy" in first, first
+        await driven.press("escape", "F")
+        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
+        await driven.settled()
+        await driven.press("o")
+        await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
+        assert driven.app.screen.text == first
+        driven.app.screen.run_line(f"openflow kube-ovn-worker2 cookie=0x{uuid}")
+        await driven.until(lambda: isinstance(driven.app.screen, NodeFlowsScreen) and driven.app.screen.shown)
+        await driven.settled()
+        await driven.press("o")
+        await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
+        assert driven.app.screen.text == first
+        await driven.press("escape", "P")
+        await logical_flow(driven, uuid)
+        await driven.press("o")
+        await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
+        assert driven.app.screen.text == first
+
+
+@pytest.mark.slow
+@lab
+async def test_where_they_part_is_shown_first(running: Running, running_lab: RunningLab) -> None:
+    switch = running_lab.cluster.node_place("kube-ovn-worker")
+    match = f"table={ingress_table('ls_in_l2_lkup')},priority=60000,icmp,nw_src=10.16.0.10,nw_dst=10.16.0.11"
+    async with running((80, 24), open_session=opening(running_lab), settings=START) as driven:
+        screen = await driven.traced(SAME_NODE)
+        switch.run("ovs-ofctl", "add-flow", "br-int", f"{match},actions=drop")
+        try:
+            await driven.command("counts")
+            await driven.until(lambda: screen.result.datapath is not None)
+        finally:
+            switch.run("ovs-ofctl", "--strict", "del-flows", "br-int", match)
+        await driven.sees("The node's OpenFlow differs from the SB database")
+        await driven.press("F")
+        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
+        assert driven.app.screen.steps.current[1].fit == "parts"
+        await driven.sees("a flow in ls_in_l2_lkup that OVN did not create", "Paths diverge here.")
+
+
+@pytest.mark.slow
+@lab
+@drives("builder.engine")
+async def test_the_engine_is_proposed_and_switched(running: Running, running_lab: RunningLab) -> None:
+    async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
+        builder = driven.app.screen
+        await driven.until(lambda: builder.engine.proposal is not None)
+        assert [m.topic for m in driven.heard(TaskResult)].count("engine") == 1
+        assert builder.engine.proposal.engine == "ovn-trace"
+        for name, value in (
+            ("source", "default/client"),
+            ("destination", "default/server"),
+            ("protocol", "icmp"),
+        ):
+            builder.field(name).value = value
+        await driven.sees("traced by", "ovn-trace, in an ovn-central pod", "is small", "The command")
+        await driven.choose("next engine")
+        await driven.choose("next engine")
+        assert builder.field("engine").value == "local"
+        await driven.sees("ko-tui, on a copy of the SB database", "Set manually.")
+        assert "The command" not in driven.text()
+        await driven.press("escape")
+        await driven.command("engine auto")
+        await driven.sees("Engine: auto: ovn-trace.")
+        await driven.command("engine nonsense")
+        await driven.sees("Unknown engine")
+
+
+@pytest.mark.slow
+@lab
+async def test_a_big_cluster_is_traced_here(
+    running: Running, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.paths.trace.engine.SECONDS_PER_CELL", 1.0)
+    async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
+        builder = driven.app.screen
+        await driven.until(lambda: builder.engine.proposal is not None)
+        assert builder.engine.proposal.engine == "local"
+        screen = await driven.traced(SAME_NODE)
+        assert screen.result.engine == "local" and screen.result.plan.request.engine == "auto"
+        await driven.sees("Traced by ko-tui on")
+        await driven.press("e")
+        await driven.until(lambda: hasattr(driven.app.screen, "engine") and driven.app.screen.engine.proposal)
+        assert driven.app.screen.field("engine").value == "auto"
+        await driven.sees("ko-tui, on a copy of the SB database", "would keep a database server busy")

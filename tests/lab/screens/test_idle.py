@@ -1,0 +1,185 @@
+"""What an open screen costs the cluster each minute, on three nodes."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Any
+from urllib.parse import unquote_plus
+
+import pytest
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.config import Settings
+from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running
+from tests.lab.screens.idle import ScreenClock, split_requests
+from tests.support.lab.round_trips import PATIENT
+from tests.support.lab.running import RunningLab
+
+pytestmark = pytest.mark.lab
+EXECS_PER_MINUTE = 12
+REQUESTS_PER_MINUTE = 12
+QUIET = (
+    "trace",
+    "pipeline",
+    "reach",
+    "map",
+    "what-if",
+    "changes",
+    "openflow",
+    "console",
+    "capture",
+    "operations",
+)
+Opener = Callable[..., Any]
+
+
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> ScreenClock:
+    return ScreenClock(monkeypatch)
+
+
+@pytest.fixture
+def screen_on_lab(running: Running, running_lab: RunningLab, clock: ScreenClock) -> Opener:
+    """``async with screen_on_lab(LINE) as driven``: the screen that a ``:`` line opens, with the default settings."""
+    options = SessionOptions(
+        kubeconfig=str(running_lab.kubeconfig), context="admin", is_long_lived=True, timing=PATIENT
+    )
+
+    @asynccontextmanager
+    async def start(mode: str, line: str = "") -> AsyncIterator[Driven]:
+        async with running(
+            open_session=lambda: open_session(options),
+            settings=Settings(start=mode),
+            timing=ALL_POD_STATES,
+            settle=False,
+        ) as driven:
+            await driven.until(lambda: driven.app.screen.load_started, "the first load")
+            await driven.settled()
+            if line == "logs":
+                await driven.until(lambda: driven.app.screen.current_node(), "a problem")
+            if line:
+                await driven.command(line)
+                await driven.until(
+                    lambda: len(driven.app.screen_stack) > 1 and driven.app.screen.taken_at, line
+                )
+            yield driven
+
+    return start
+
+
+@pytest.mark.parametrize(
+    ("mode", "line"),
+    [
+        ("status", ""),
+        *(
+            pytest.param(mode, line, marks=pytest.mark.slow)
+            for mode, line in (
+                ("pods", ""),
+                ("drops", ""),
+                ("status", "logs"),
+                *((mode, "") for mode in QUIET),
+            )
+        ),
+    ],
+)
+async def test_an_idle_screen_keeps_to_its_budget(
+    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock, mode: str, line: str
+) -> None:
+    async with screen_on_lab(mode, line) as driven:
+        await clock.pass_time(driven, 75)
+        before = len(running_lab.audit)
+        await clock.pass_time(driven, 120)
+        execs, requests = split_requests(list(running_lab.audit)[before:])
+    print(
+        f"{mode} {line}: {len(execs)} execs, {len(requests)} requests",
+        *map(unquote_plus, sorted(execs + requests)),
+        sep="\n",
+    )
+    assert len(execs) <= 2 * EXECS_PER_MINUTE
+    assert len(requests) <= 2 * REQUESTS_PER_MINUTE
+
+
+@pytest.mark.slow
+async def test_a_screen_pauses_after_429(
+    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
+) -> None:
+    async with screen_on_lab("drops") as driven:
+        read_at = driven.app.screen.taken_at
+        with running_lab.faults.active("http_status", path="/exec$", code=429, times=1):
+            assert await clock.pass_time(driven, 10, lambda: driven.app.screen.taken_at > read_at)
+        await driven.sees("API server busy")
+        before = len(running_lab.audit)
+        await clock.pass_time(driven, 7)
+        assert split_requests(list(running_lab.audit)[before:]) == ([], [])
+        read_at = driven.app.screen.taken_at
+        assert await clock.pass_time(driven, 30, lambda: driven.app.screen.taken_at > read_at)
+
+
+@pytest.mark.slow
+async def test_an_acl_that_drops_all_dns_is_critical_within_a_refresh(
+    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
+) -> None:
+    acl = ("ovn-default", "from-lport", "3100", "udp.dst == 53")
+    async with screen_on_lab("status") as driven:
+
+        def is_critical() -> bool:
+            return bool(driven.app.screen.board.model.headline().state == "critical")
+
+        assert not await clock.pass_time(driven, 45, is_critical)
+        writes = driven.app.screen.session.writes["sb"]
+        before = writes.state
+        running_lab.cluster.nbctl("--wait=sb", "acl-add", *acl, "drop")
+        try:
+            await driven.until(lambda: writes.state != before, "the write is announced")
+            assert await clock.pass_time(driven, 12.5, is_critical)
+        finally:
+            running_lab.cluster.nbctl("--wait=hv", "acl-del", *acl)
+
+
+@pytest.mark.slow
+async def test_an_idle_status_screen_shows_a_break_within_15_seconds(
+    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
+) -> None:
+    async with screen_on_lab("status") as driven:
+
+        def is_reported() -> bool:
+            return any(fault.key == "port.disabled" for fault in driven.app.screen.health.checked.problems)
+
+        assert not await clock.pass_time(driven, 45, is_reported)
+        writes = driven.app.screen.session.writes["nb"]
+        before = writes.state
+        running_lab.cluster.nbctl("lsp-set-enabled", "server.default", "disabled")
+        try:
+            await driven.until(lambda: writes.state != before, "the write is announced")
+            assert await clock.pass_time(driven, 12.5, is_reported)
+        finally:
+            running_lab.cluster.nbctl("clear", "Logical_Switch_Port", "server.default", "enabled")
+
+
+@pytest.mark.slow
+async def test_an_idle_pods_screen_shows_a_difference_soon_after_its_delay(
+    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
+) -> None:
+    nbctl = running_lab.cluster.nbctl
+    port = nbctl("get", "Logical_Switch_Port", "server.default", "_uuid").strip()
+    groups = nbctl("--bare", "--columns=name", "find", "Port_Group", f"ports{{>=}}{port}").split()
+    async with screen_on_lab("pods") as driven:
+
+        def is_reported() -> bool:
+            health = driven.app.screen.state_reader.survey.health
+            return any("default/server" in item.endpoints for item in health.differences if item.is_fault)
+
+        await clock.pass_time(driven, 65)
+        assert not is_reported()
+        writes = driven.app.screen.session.writes["nb"]
+        before = writes.state
+        for group in groups:
+            nbctl("remove", "Port_Group", group, "ports", port)
+        try:
+            await driven.until(lambda: writes.state != before, "the write is announced")
+            assert await clock.pass_time(driven, 30, is_reported)
+        finally:
+            for group in groups:
+                nbctl("add", "Port_Group", group, "ports", port)

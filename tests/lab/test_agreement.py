@@ -1,0 +1,196 @@
+"""Faults of nodes and pods that real connections confirm: every command reports the same key, live and saved."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.model.checks import check_all, check_subjects
+from ko_tui.backend.model.database_log.log import read_database_log
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.ports import all_bindings
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
+from ko_tui.backend.network.ports.subject import Nic
+from tests.lab.command_line import CommandLine
+from tests.support.broken_pods import BrokenPod
+from tests.support.lab.cluster import Lab
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import WORKER
+
+pytestmark = pytest.mark.lab
+
+POD = "default/server"
+TO_POD = ("default/web-1", "tcp", "8080")
+TO_SERVICE = ("svc/default/web", "tcp", "80")
+ADDRESSES = {TO_POD: ("10.16.0.13", 8080), TO_SERVICE: ("10.96.0.100", 80)}
+
+
+@contextmanager
+def without_flows(lab: Lab) -> Iterator[None]:
+    lab.node_place(WORKER).run("ovs-ofctl", "del-flows", "br-int")
+    try:
+        yield
+    finally:
+        lab.stop_controller(WORKER)
+        lab.start_controller(WORKER)
+
+
+@contextmanager
+def without_default_route(lab: Lab) -> Iterator[None]:
+    lab.run_in_pod(POD, "ip", "route", "del", "default")
+    try:
+        yield
+    finally:
+        lab.run_in_pod(POD, "ip", "route", "add", "default", "via", "10.16.0.1")
+
+
+@contextmanager
+def with_other_mac(lab: Lab) -> Iterator[None]:
+    (link,) = json.loads(lab.run_in_pod(POD, "ip", "-j", "link", "show", "eth0").stdout)
+    lab.run_in_pod(POD, "ip", "link", "set", "eth0", "address", "02:00:00:00:00:77")
+    try:
+        yield
+    finally:
+        lab.run_in_pod(POD, "ip", "link", "set", "eth0", "address", link["address"])
+
+
+@contextmanager
+def with_stale_flows(lab: Lab) -> Iterator[None]:
+    run = lab.node_place(WORKER).run
+    find = (
+        "ovs-vsctl",
+        "--bare",
+        "--columns=name",
+        "find",
+        "Interface",
+        "external_ids:iface-id=server.default",
+    )
+    lab.stop_controller(WORKER)
+    try:
+        run("ovs-vsctl", "set", "Interface", run(*find).stdout.strip(), "ofport_request=77")
+        yield
+    finally:
+        lab.start_controller(WORKER)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("fault", "words", "key"),
+    [
+        (without_flows, TO_POD, "chassis.no_flows"),
+        (without_default_route, TO_SERVICE, "pod.no_default_route"),
+        (with_other_mac, TO_POD, "pod.mac"),
+        (with_stale_flows, TO_POD, "chassis.disconnected"),
+    ],
+)
+def test_commands_agree_with_real_packets(
+    running_lab: RunningLab, line: CommandLine, tmp_path: Path, fault: Any, words: tuple[str, ...], key: str
+) -> None:
+    lab = running_lab.cluster
+    tests = tmp_path / "network.toml"
+    tests.write_text(f"[[test]]\nto = '{' '.join(words)}'\nallow = '{POD}'\n")
+    saved = str(tmp_path / "cluster.kosnap")
+    commands = (
+        ("status",),
+        ("pods", POD),
+        ("why", POD),
+        ("trace", POD, *words),
+        ("reach", *words, "--from", POD),
+        ("test", str(tests)),
+        ("when", POD, *words),
+    )
+    with fault(lab):
+        assert lab.confirms(POD, *ADDRESSES[words], works=False)
+        answers = {command[0]: line(running_lab, *command, "--json") for command in commands}
+        line(running_lab, "snapshot", "save", saved)
+    for name, answer in answers.items():
+        assert answer.status != 0, name
+        assert f'"{key}"' in answer.out or name == "test", name  # its JSON has no keys of reasons
+    trace = TraceQuery((POD, *words)).run(open_session(SessionOptions(snapshot=saved)))
+    assert not trace.ok
+    assert key in [finding.key for finding in trace.findings]
+
+
+@contextmanager
+def without_dns_servers(lab: Lab) -> Iterator[None]:
+    """Disable the port of one DNS pod, and remove the address inside the other."""
+    port = "coredns-7d9c4-abcde.kube-system"
+    ip = partial(lab.run_in_pod, "kube-system/coredns-7d9c4-fghij", "ip")
+    lab.nbctl("--wait=hv", "lsp-set-enabled", port, "disabled")
+    try:
+        ip("addr", "del", "10.16.0.5/16", "dev", "eth0")
+        yield
+    finally:
+        lab.nbctl("--wait=hv", "clear", "Logical_Switch_Port", port, "enabled")
+        ip("addr", "replace", "10.16.0.5/16", "dev", "eth0")
+        ip("route", "replace", "default", "via", "10.16.0.1")
+
+
+@pytest.mark.slow
+def test_different_faults_of_both_dns_pods_are_an_outage(running_lab: RunningLab, line: CommandLine) -> None:
+    commands = (
+        ("status",),
+        ("pods", POD),
+        ("why", POD),
+        ("trace", POD, "svc/kube-system/kube-dns", "udp", "53"),
+    )
+    with without_dns_servers(running_lab.cluster):
+        status, pods, why, trace = (json.loads(line(running_lab, *words, "--json").out) for words in commands)
+    (dns,) = (check for check in status["connections"]["checks"] if check["target"] == "dns")
+    assert (status["severity"], dns["reached"], dns["partly"]) == ("critical", 0, 0)
+    for answer in (pods, why):
+        assert ("connection.dns", "critical") in [
+            (item["key"], item["severity"]) for item in answer["findings"]
+        ]
+    assert trace["verdict"] == "dropped"
+
+
+def test_pods_that_come_and_go_between_two_reads_have_no_problem(running_lab: RunningLab) -> None:
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+    leaving = BrokenPod(running_lab, "leaving")
+    coming = BrokenPod(running_lab, "coming")
+    leaving.start()
+    with closing(open_session(options)) as session, session.question():
+        model = Model(session, is_narrow=True)
+        nics = [find_endpoint(session, leaving.key, "")]
+        leaving.stop()
+        running_lab.cluster.sync()
+        all_bindings(model)
+        coming.start()
+        try:
+            nics.append(find_endpoint(session, coming.key, ""))
+            result = check_subjects(model, map(Nic.of, nics))
+        finally:
+            coming.stop()
+    assert {problem.subject.name for problem in result.passing} == {leaving.key, coming.key}
+    assert not result.problems
+    assert not result.errors
+
+
+def test_a_port_that_is_newer_than_the_northbound_copy_is_translated(
+    running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(
+        "ko_tui.backend.network.control_plane.translation.NORTHD_DELAY", 0.001
+    )  # the lab's log is short
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+    with closing(open_session(options)) as session, session.question():
+        session.database("nb")
+        read_database_log(session, "nb")
+        running_lab.cluster.nbctl("--wait=hv", "lsp-add", "ovn-default", "newer")
+        try:
+            result = check_all(Model(session), NorthboundRows)
+        finally:
+            running_lab.cluster.nbctl("--wait=sb", "lsp-del", "newer")
+    assert not result.problems
+    assert "Logical_Switch_Port newer" in [problem.label for problem in result.passing]

@@ -1,0 +1,57 @@
+"""Commands in the lab's pods have the rights of Kube-OVN's image, and what they cannot read is not checked."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import ExecError, ProgramStartError
+from ko_tui.backend.commands.operations.env_check import check_node
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.state.routes import route_to
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import WORKER
+
+pytestmark = pytest.mark.lab
+FILES = {
+    "cni.configuration": "/etc/cni/net.d",
+    "ipv4.ip_forward": "/proc/sys/net/ipv4/ip_forward",
+    "ipv4.tcp_mtu_probing": "/proc/sys/net/ipv4/tcp_mtu_probing",
+    "ipv4.tcp_tw_recycle": "/proc/sys/net/ipv4/tcp_tw_recycle",
+    "checksum.errors": "/proc/net/snmp",
+    "dns.search": "/etc/resolv.conf",
+}
+
+
+@pytest.fixture(scope="module")
+def cluster(running_lab: RunningLab) -> Iterator[Cluster]:
+    session = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
+    yield session
+    session.close()
+
+
+def unknown_checks(cluster: Cluster) -> set[str]:
+    checks = check_node(cluster, WORKER, cluster.cni(WORKER))
+    return {check.key for check in checks if check.severity is Severity.UNKNOWN}
+
+
+def test_only_the_cni_pod_is_root_and_no_pod_has_nft(cluster: Cluster) -> None:
+    xfrm = ("ip", "xfrm", "policy")
+    assert "not permitted" in cluster.run(cluster.ovs(WORKER), xfrm).stderr
+    assert "not permitted" not in cluster.run(cluster.cni(WORKER), xfrm).stderr
+    with pytest.raises(ProgramStartError):
+        cluster.run(cluster.cni(WORKER), ("nft", "list", "ruleset"))
+
+
+def test_a_namespace_that_cannot_be_entered_is_not_a_missing_route(cluster: Cluster) -> None:
+    with pytest.raises(ExecError, match="nsenter"):
+        route_to(cluster, cluster.ovs(WORKER), "10.16.0.1", netns="/var/run/netns/absent")
+
+
+def test_refused_files_are_not_checked(running_lab: RunningLab, cluster: Cluster) -> None:
+    with running_lab.image.refusing(*FILES.values()):
+        assert unknown_checks(cluster) == FILES.keys()

@@ -1,0 +1,82 @@
+"""Traces on southbound contents that were fetched once: kept while nothing is written, fetched anew after that."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.simulator_cache import load_simulator, lock_simulator
+from ko_tui.backend.paths.trace.whole import trace_request
+from ko_tui.ovn.verdict import Verdict
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
+
+pytestmark = pytest.mark.lab
+
+
+@pytest.fixture
+def session(running_lab: RunningLab) -> Iterator[Cluster]:
+    found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
+    yield found
+    found.close()
+
+
+def test_contents_are_fetched_again_only_when_something_was_written(
+    running_lab: RunningLab, session: Cluster
+) -> None:
+    def twice() -> bool:
+        first = load_simulator(session, max_age=0.0).value
+        again = load_simulator(session, max_age=0.0).value
+        return first is again
+
+    until(twice, what="a moment in which nothing is written")
+    with lock_simulator(session) as kept:
+        pass
+    running_lab.cluster.nbctl("set", "Logical_Switch", "ovn-default", "other_config:vlan-passthru=true")
+    try:
+        until(lambda: load_simulator(session, max_age=0.0).value is not kept, what="new contents")
+    finally:
+        running_lab.cluster.nbctl("remove", "Logical_Switch", "ovn-default", "other_config", "vlan-passthru")
+
+
+def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab: RunningLab) -> None:
+    """A trace sees each change, and the contents are fetched once."""
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", is_long_lived=True)
+    session = open_session(options)
+    nbctl = running_lab.cluster.nbctl
+    request = replace(parse_line("default/client default/server tcp 8080"), engine="local")
+
+    def verdict() -> Verdict:
+        session.cache.renew()
+        return trace_request(session, request).explained.verdict
+
+    acl = ("ovn-default", "to-lport", "3999", "tcp.dst == 8080")
+    vlan = "other_config:vlan-passthru=true"
+    try:
+        assert verdict() is Verdict.DELIVERED
+        first, asked = load_simulator(session).value, len(running_lab.audit)
+        nbctl("--wait=sb", "acl-add", *acl, "drop")
+        until(lambda: verdict() is Verdict.DROPPED, "the new ACL to be seen")
+        assert load_simulator(session).value is not first
+        nbctl("--wait=sb", "acl-del", *acl, "--", "set", "Logical_Switch", "ovn-default", vlan)
+        until(lambda: verdict() is Verdict.DELIVERED, "the ACL to be gone")
+        fetched = [r.query for r in running_lab.audit[asked:] if "command=gzip" in r.query]
+        # No object explains the ACL, so the northbound database is fetched to compare it.
+        assert ["ovnnb_db" in query for query in fetched] == [True], "what is followed is not fetched again"
+    finally:
+        nbctl("acl-del", *acl)
+        nbctl("--wait=sb", "remove", "Logical_Switch", "ovn-default", "other_config", "vlan-passthru")
+        session.close()
+
+
+def test_the_local_engine_says_how_old_its_contents_are(session: Cluster) -> None:
+    request = replace(parse_line("default/client default/server icmp"), engine="local")
+    result = trace_request(session, request)
+    assert result.explained.verdict is Verdict.DELIVERED
+    assert any("a copy of the SB database from" in note for note in result.explained.notes)

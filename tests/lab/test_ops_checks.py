@@ -1,0 +1,321 @@
+"""``env-check``, ``diagnose`` and ``tuning``: what is wrong on the real cluster is found, and named where it is."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.access.cluster import all_nodes
+from ko_tui.cli.entry import main
+from tests.lab.command_line import CommandLine
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import CONTROL, NAMESPACE, NODES, WORKER, WORKER2
+
+pytestmark = pytest.mark.lab
+NAMES = {n.name for n in NODES}
+MISROUTED = ("default/web-0", "unreachable.dns")  # by a source route of the model
+Object = dict[str, Any]
+
+
+def checks(line: CommandLine, lab: ApiOnlyLab, *words: str) -> tuple[int, list[Object]]:
+    """The exit status, and all checks that are not well."""
+    done = line(lab, *words, "--json")
+    found = json.loads(done.out)["checks"]
+    return done.status, [c for c in found if c["severity"] != "ok"]
+
+
+def group(check: Object) -> str:
+    """The first word of the key."""
+    return str(check["key"]).partition(".")[0]
+
+
+def cni_pod(lab: ApiOnlyLab, node: str) -> str:
+    pods = lab.server.store.all(lab.server.controllers.pods, NAMESPACE)[0]
+    return next(
+        p.name
+        for p in pods
+        if p.labels.get("app") == "kube-ovn-cni" and p.fields.get("spec.nodeName") == node
+    )
+
+
+@contextmanager
+def not_ready(lab: ApiOnlyLab, kind: str, name: str, namespace: str) -> Iterator[None]:
+    def set_to(state: str) -> None:
+        def change(item: Object) -> None:
+            for condition in item["status"]["conditions"]:
+                if condition["type"] == "Ready":
+                    condition["status"] = state
+
+        lab.patch(kind, name, namespace, change)
+
+    set_to("False")
+    try:
+        yield
+    finally:
+        set_to("True")
+
+
+# -- env-check --------------------------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def release_1_12(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The last release whose kube-ovn-cni mounts /etc/cni/net.d."""
+    monkeypatch.setattr(running_lab.image, "release", (1, 12))
+
+
+def test_six_groups_of_every_node(running_lab: RunningLab, line: CommandLine) -> None:
+    done = line(running_lab, "env-check", "--json")
+    assert done.status == 0
+    found = json.loads(done.out)["checks"]
+    for name in NAMES:
+        groups = [group(c) for c in found if c["object"] == name]
+        assert list(dict.fromkeys(groups)) == ["cni", "ipv4", "checksum", "dns", "firewall", "geneve"]
+    assert {c["evidence"] for c in found if group(c) == "geneve"} == {"Open vSwitch is listening"}
+    assert {c["severity"] for c in found if group(c) == "cni"} == {"skipped"}  # the directory is not mounted
+
+
+@pytest.mark.usefixtures("release_1_12")
+def test_another_plugin_on_one_node(running_lab: RunningLab, line: CommandLine) -> None:
+    directory = running_lab.cluster.node_place(WORKER).directory / "etc-layer" / "cni" / "net.d"
+    other = directory / "00-other.conflist"
+    other.write_text("{}\n")
+    try:
+        seen = running_lab.cluster.node_place(WORKER).run("ls", "/etc/cni/net.d").stdout.split()
+        if other.name not in seen:
+            pytest.skip("this machine has no overlay file systems")
+        status, bad = checks(line, running_lab, "env-check")
+        (warned,) = [c for c in bad if group(c) == "cni"]
+        assert status == 0 and warned["object"] == WORKER and other.name in warned["evidence"]
+    finally:
+        other.unlink()
+
+
+def test_nodes_that_cannot_be_asked(
+    running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """One says nothing, one has a pod that is not ready: named, and the third is checked all the same."""
+    monkeypatch.setattr(all_nodes, "SECONDS", 1.0)
+    with (
+        not_ready(running_lab, "Pod", cni_pod(running_lab, WORKER), NAMESPACE),
+        running_lab.faults.active("silent_peer", pod=cni_pod(running_lab, WORKER2)) as fault,
+    ):
+        status, bad = checks(line, running_lab, "env-check")
+        assert status == 3 and fault.hits
+        assert {c["object"] for c in bad if c["severity"] == "unknown"} == {WORKER, WORKER2}
+        assert {c["object"] for c in bad if group(c) == "ipv4"} <= {CONTROL}
+        shown = line(running_lab, "env-check").out
+        assert shown.count(cni_pod(running_lab, WORKER)) == 1  # each unknown is printed once
+        assert "ls /etc/cni/net.d" in shown
+
+
+@pytest.mark.parametrize("words", [("env-check",), ("tuning", "check")])
+def test_a_node_without_its_pod(words: tuple[str, ...], running_lab: RunningLab, line: CommandLine) -> None:
+    kind = running_lab.server.catalogue.of("Node")
+    node = running_lab.get("Node", WORKER)
+    node["metadata"] = {"name": "forgotten", "labels": {}}
+    running_lab.server.store.create(kind, node)
+    try:
+        status, bad = checks(line, running_lab, *words)
+        assert status == 3 and ("forgotten", "no kube-ovn-cni pod runs there") in {
+            (c["object"], c["evidence"]) for c in bad
+        }
+    finally:
+        running_lab.server.store.delete(kind, "", "forgotten")
+
+
+# -- diagnose ---------------------------------------------------------------------------------------------------
+
+
+def test_a_well_cluster(running_lab: RunningLab, line: CommandLine) -> None:
+    scopes = {("all",): [MISROUTED], ("node", WORKER): [], ("subnet", "ovn-default"): [MISROUTED]}
+    for words, expected in scopes.items():
+        status, bad = checks(line, running_lab, "diagnose", *words, "--no-probes")
+        wrong = [c for c in bad if c["severity"] in ("critical", "warning", "unknown")]
+        assert [(c["object"], c["key"]) for c in wrong] == expected, json.dumps(wrong)  # not shortened
+        assert status == (1 if expected else 0)
+        assert [c["evidence"] for c in bad if group(c) == "pinger"] == ["no packets are sent in this mode"]
+
+
+def test_diagnose_includes_the_node_settings(running_lab: RunningLab, line: CommandLine) -> None:
+    found = json.loads(line(running_lab, "diagnose", "node", WORKER, "--no-probes", "--json").out)["checks"]
+    for key in ("geneve.port", "cpu.governor"):
+        assert [check["object"] for check in found if check["key"] == key] == [WORKER]
+
+
+def test_a_service_without_endpoints_is_no_difference(running_lab: RunningLab, line: CommandLine) -> None:
+    """Only where OVN differs from Kubernetes may kube-ovn-controller still be at work, and be waited for."""
+    status = line(running_lab, "status", "--json").out
+    assert "service.empty" in status and "drift.service" not in status
+
+
+@pytest.mark.slow
+def test_dns_and_who_serves_services(
+    own_api: ApiOnlyLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As kubectl ko looks at them: CoreDNS, kube-proxy, and WITHOUT_KUBE_PROXY."""
+
+    def found() -> dict[str, str]:
+        report = json.loads(line(own_api, "diagnose", "--no-probes", "--json").out)["checks"]
+        services = [c for c in report if c["title"] in ("coredns", "kube-proxy")]
+        return {c["title"]: f"{c['severity']} {c['evidence']}" for c in services}
+
+    assert found() == {"coredns": "ok 2 of 2 available", "kube-proxy": "ok 3 of 3 available"}
+    pods = own_api.server.store.all(own_api.server.controllers.pods, "kube-system")[0]
+    proxy = next(p.name for p in pods if p.name.startswith("kube-proxy-"))
+    with not_ready(own_api, "Pod", proxy, "kube-system"):
+        assert found()["kube-proxy"] == "warning 2 of 3 available"
+    monkeypatch.setenv("WITHOUT_KUBE_PROXY", "true")
+    assert found()["kube-proxy"].startswith("skipped")
+    monkeypatch.delenv("WITHOUT_KUBE_PROXY")
+    own_api.server.store.delete(own_api.server.catalogue.of("DaemonSet"), "kube-system", "kube-proxy")
+    assert found()["kube-proxy"].startswith("ok no DaemonSet")
+
+
+def test_pingers_that_are_not_there_are_no_success(running_lab: RunningLab, line: CommandLine) -> None:
+    status, bad = checks(line, running_lab, "diagnose", "IPPorts", "tcp-10.16.0.12-8080")
+    assert status == 3 and {c["severity"] for c in bad} == {"unknown"} and len(bad) == 3
+    shown = line(running_lab, "diagnose", "IPPorts", "tcp-10.16.0.12-8080").out
+    assert shown.count("kube-ovn-pinger") == 3  # once for each node
+
+
+def test_strict_sends_nothing(running_lab: RunningLab, line: CommandLine) -> None:
+    before = len(running_lab.audit)
+    done = line(running_lab, "--read-only-strict", "diagnose", "IPPorts", "tcp-10.16.0.12-8080")
+    assert done.status == 3 and "no packets are sent in this mode" in done.out
+    execs = [r.query for r in running_lab.audit[before:] if "/exec" in r.path]
+    assert not execs, execs
+
+
+@pytest.mark.slow
+def test_what_is_wrong_is_found(running_lab: RunningLab, line: CommandLine) -> None:
+    cluster = running_lab.cluster
+    words = ("diagnose", "node", WORKER, "--no-probes")
+    with not_ready(running_lab, "Node", WORKER, ""):
+        status, bad = checks(line, running_lab, *words)
+        assert status == 1 and ("node.not_ready", WORKER) in {(c["key"], c["object"]) for c in bad}
+    running_lab.labels.missing("sb")
+    try:
+        status, bad = checks(line, running_lab, *words)
+        assert status == 1 and "ovn-sb" in next(c["title"] for c in bad if c["key"] == "endpoint.count")
+    finally:
+        running_lab.labels.follow()
+    place = cluster.node_place(WORKER)
+    place.run("ovs-vsctl", "add-port", "br-int", "left-over")
+    try:
+        status, bad = checks(line, running_lab, *words)
+        (broken,) = [c for c in bad if c["key"] == "interface.errors"]
+        assert status == 0 and "left-over" in broken["evidence"] and broken["severity"] == "info"
+        # The pod runs on that node, so its interface is not left over: the pod has no network.
+        ids = ("external_ids:pod_namespace=default", "external_ids:pod_name=host-agent")
+        place.run("ovs-vsctl", "set", "Interface", "left-over", *ids)
+        status, bad = checks(line, running_lab, *words)
+        (cut_off,) = [c for c in bad if group(c) == "interface"]
+        assert status == 1 and cut_off["evidence"] == "network device missing: default/host-agent"
+        assert "kubectl delete pod -n default host-agent" in cut_off["next_step"]
+    finally:
+        place.run("ovs-vsctl", "del-port", "br-int", "left-over")
+
+
+def test_a_dead_controller_of_a_node(running_lab: RunningLab, line: CommandLine) -> None:
+    running_lab.cluster.stop_controller(WORKER)
+    try:
+        status, bad = checks(line, running_lab, "diagnose", "all", "--no-probes")
+        warnings = [(c["object"], c["key"]) for c in bad if c["severity"] == "warning"]
+        assert status == 1 and warnings == [(WORKER, "chassis.disconnected"), MISROUTED]
+    finally:
+        running_lab.cluster.start_controller(WORKER)
+
+
+@pytest.mark.slow
+def test_a_full_subnet(own_api: ApiOnlyLab, line: CommandLine) -> None:
+    def full(subnet: Object) -> None:
+        subnet.setdefault("status", {}).update(v4availableIPs=0, v4usingIPs=253)
+
+    own_api.patch("Subnet", "ovn-default", "", full)
+    status, bad = checks(line, own_api, "diagnose", "subnet", "ovn-default", "--no-probes")
+    assert status == 1 and "subnet.full" in {c["key"] for c in bad}
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        (("node",), "needs a target"),
+        (("node", "none"), "Node 'none' not found"),
+        (("subnet", "none"), "Subnet 'none' not found"),
+        (("IPPorts", "icmp-10.16.0.12"), "is not a valid target"),
+        (("IPPorts", "tcp-10.16.0.12-70000"), "is not a valid target"),
+        (("IPPorts", "tcp-10.16.0.12-80;reboot"), "is not a valid target"),
+    ],
+)
+def test_targets(words: tuple[str, ...], said: str, running_lab: RunningLab, line: CommandLine) -> None:
+    done = line(running_lab, "diagnose", *words)
+    assert done.status == 2 and said in done.err
+
+
+# -- tuning -----------------------------------------------------------------------------------------------------
+
+
+def test_settings_of_every_node(running_lab: RunningLab, line: CommandLine) -> None:
+    done = line(running_lab, "tuning", "check", "--json")
+    assert done.status == 0
+    found = json.loads(done.out)["checks"]
+    for name in NAMES:
+        told = {group(c): c for c in found if c["object"] == name}
+        assert set(told) == {"cpu", "nic", "offload", "mtu", "ovs"}
+        assert told["mtu"]["evidence"] == "1400 over br-phys with 1500" and told["mtu"]["severity"] == "ok"
+
+
+def test_modules_of_old_releases_only(own_api: ApiOnlyLab, line: CommandLine) -> None:
+    install = ("tuning", "install-fastpath", "centos7", "--allow-write")
+    done = line(own_api, *install)
+    assert done.status == 2 and "centos7-compile:v1.12.22" in done.out and "No changes were made" in done.err
+    copies = [text.strip() for text in done.out.splitlines() if "kubectl cp" in text]
+    assert len(copies) == 3 and all("-n kube-system -c cni-server" in text for text in copies), done.out
+    for text in copies:  # a shell would take them as they are
+        bash = subprocess.run(["bash", "-n", "-c", text], capture_output=True)
+        assert bash.returncode == 0, bash.stderr
+    wrong = line(own_api, "tuning", "install-stt", "debian", "--allow-write")
+    assert wrong.status == 2 and "Use centos7 or centos8" in wrong.err
+    for entry in own_api.server.store.all(own_api.server.controllers.pods, NAMESPACE)[0]:
+        if entry.labels.get("app") == "kube-ovn-cni":
+
+            def newer(pod: Object) -> None:
+                pod["spec"]["containers"][0]["image"] = "kubeovn/kube-ovn:v1.13.0"
+
+            own_api.patch("Pod", entry.name, NAMESPACE, newer)
+    for action in ("install-fastpath", "local-install-stt", "remove-fastpath", "remove-stt"):
+        done = line(own_api, "tuning", action, "centos7", "--allow-write", "--yes", action)
+        assert done.status == 2 and "existed from 1.10 to 1.12" in done.err, done
+
+
+def test_the_module_is_removed(running_lab: RunningLab, line: CommandLine) -> None:
+    def files(name: str) -> list[Path]:
+        return [running_lab.cluster.node_place(n).path("/tmp") / name for n in sorted(NAMES)]
+
+    for action, name in (
+        ("remove-fastpath", "kube_ovn_fastpath.ko"),
+        ("remove-stt", "openvswitch-kmod-2.15.rpm"),
+    ):
+        for file in [*files(name), *files("other.rpm")]:
+            file.write_text("x\n")
+        words = ("tuning", action, "centos", "--allow-write")
+        assert line(running_lab, *words, "--yes", "no").status == 2 and all(f.exists() for f in files(name))
+        done = line(running_lab, *words, "--yes", action)
+        assert done.status == 0, done
+        assert not any(f.exists() for f in files(name)) and all(f.exists() for f in files("other.rpm"))
+    for file in files("other.rpm"):
+        file.unlink()
+
+
+@pytest.mark.parametrize("more", [[], ["--allow-write", "--read-only-strict"]])
+def test_read_only_needs_no_cluster(more: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--kubeconfig", "no-such-file", "tuning", "remove-stt", "centos", *more]) == 2
+    assert "read-only" in capsys.readouterr().err

@@ -1,0 +1,110 @@
+"""After each fault in the northbound rows, the advice of ``status`` restores the rows and the real connection."""
+
+from __future__ import annotations
+
+import shlex
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+
+import pytest
+
+from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
+from ko_tui.backend.model.finding import Finding
+from tests.support.controller_drift import drift, session_of
+from tests.support.differences import all_differences
+from tests.support.drift import cluster
+from tests.support.drift.fault_lab import connects, take
+from tests.support.drift.faults import FAULTS, Fault, Shell, nbctl, uuid
+from tests.support.drift.mutation_run import names_any, problems
+from tests.support.lab.kube_ovn.lab import ControllerLab
+from tests.support.lab.kube_ovn.programs import has_controller
+from tests.support.lab.places import until
+
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.slow,
+    pytest.mark.timeout(900),
+    pytest.mark.skipif(not has_controller(), reason="KUBE_OVN_CONTROLLER is not set"),
+]
+
+SNAT_DELETED = next(fault for fault in FAULTS if fault.name == "SNAT rule is deleted")
+SNAT_ALTERED = SNAT_DELETED._replace(
+    name="SNAT rule has another address",
+    change=nbctl(f"set NAT {uuid('NAT', 'type=snat')} external_ip=192.0.2.9"),
+)
+ROW_FAULTS = [
+    fault
+    for fault in (*FAULTS, SNAT_ALTERED)
+    if isinstance(fault.change[0], Shell) and fault.change[0].place == "nb" and "by hand" not in fault.name
+]
+"""For a row that was added by hand, the advice is only to look at it."""
+
+
+@pytest.fixture(scope="module")
+def lab() -> Iterator[ControllerLab]:
+    with ControllerLab() as running:
+        cluster.build(running)
+        until(lambda: not drift(running).in_progress, "the new objects to age", 90, 1)
+        yield running
+
+
+def finding_about(lab: ControllerLab, owners: Sequence[str]) -> Finding:
+    """Return the first problem of ``status`` that names an owner, as soon as it is no longer in progress."""
+    findings: list[Finding] = []
+
+    def is_named() -> bool:
+        with closing(session_of(lab)) as session:
+            health = collect_health(session, StatusScope(queried="none"))
+        findings.extend(finding for finding in problems(health.findings) if names_any([finding], owners))
+        return bool(findings)
+
+    until(is_named, f"a finding about {owners[0]}", 40, 1)
+    return findings[0]
+
+
+def follow(lab: ControllerLab, advice: str) -> None:
+    """Run the commands with which some advice ends."""
+    commands = advice[advice.index("kubectl ") :].replace("$(date +%s)", str(time.time()))
+    for words in map(shlex.split, commands.split(" && ")):
+        if words[1] == "ko":
+            lab.cluster.nbctl(*words[3:])
+        else:
+            result = lab.kubectl(*words[1:])
+            assert result.returncode == 0, result.stdout
+        if words[1:3] == ["rollout", "restart"]:  # a controller that starts later would repair the next fault
+            assert lab.kubectl("rollout", "status", "--timeout=120s", *words[3:]).returncode == 0
+
+
+def is_repaired(lab: ControllerLab) -> bool:
+    return not any(item.is_fault for item in all_differences(drift(lab)))
+
+
+def has_ready_rules(lab: ControllerLab) -> bool:
+    """Return whether all NAT rules are ready. One that is not has no rows to compare."""
+    rules = (rule for kind in OVN_NAT_KINDS for rule in lab.objects.of_kind(kind))
+    return all(rule["status"].get("ready") for rule in rules)
+
+
+@pytest.mark.parametrize("fault", ROW_FAULTS, ids=lambda fault: fault.name)
+def test_the_advice_restores_the_connection(lab: ControllerLab, fault: Fault) -> None:
+    worked = connects(lab, fault.connection)
+    take(lab, [*fault.change, *nbctl("acl-del attach-net")])  # without the unrelated ACL of some faults
+    assert connects(lab, fault.connection) is not worked
+    finding = finding_about(lab, fault.owners)
+    follow(lab, finding.next_step)
+    until(lambda: connects(lab, fault.connection) is worked, f"the effect of: {finding.next_step}", 60, 1)
+    until(lambda: is_repaired(lab), f"the rows after: {finding.next_step}", 80, 1)
+    lab.settle()
+
+
+@pytest.mark.parametrize(
+    ("owner", "removal"),
+    [("OvnFip public", "lr-nat-del ten-a dnat_and_snat"), ("OvnDnatRule in", "lb-del in")],
+)
+def test_the_advice_restores_a_nat_rule(lab: ControllerLab, owner: str, removal: str) -> None:
+    take(lab, nbctl(removal))
+    follow(lab, finding_about(lab, [owner]).next_step)
+    until(lambda: has_ready_rules(lab) and is_repaired(lab), f"the rows of {owner}", 80, 1)

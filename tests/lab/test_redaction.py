@@ -1,0 +1,47 @@
+"""``snapshot save --redact`` on a live cluster, with and without a cached copy of its databases."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.lab.command_line import CommandLine
+from tests.support.lab.running import RunningLab
+from tests.support.redaction import PLANTED, all_text, leaks, verdicts
+
+pytestmark = pytest.mark.lab
+
+
+def plant_words(lab: RunningLab, word: str) -> None:
+    def change_pod(pod: dict[str, Any]) -> None:
+        pod["spec"]["containers"][0]["image"] = f"{word}registry.example/app:1"
+
+    lab.patch("Pod", "client", "default", change_pod)
+    lab.cluster.nbctl("acl-add", "ovn-default", "to-lport", "5", f"tcp.dst == 9 /* {word}comment */", "drop")
+    lab.cluster.nbctl("ls-add", f"{word}deleted")
+    lab.cluster.nbctl("--wait=hv", "ls-del", f"{word}deleted")
+    lab.shell(
+        "kube-ovn-worker", f"ovs-vsctl set Open_vSwitch . external_ids:note={word}note"
+    ).check_returncode()
+
+
+@pytest.mark.parametrize("cache", ["warm", pytest.param("cold", marks=pytest.mark.slow)])
+def test_no_private_word_stays_and_the_verdicts_do(
+    cache: str, changed_lab: RunningLab, line: CommandLine, cache_home: Path, tmp_path: Path
+) -> None:
+    plain = tmp_path / "plain.kosnap"
+    redacted = tmp_path / "redacted.kosnap"
+    if cache == "warm":
+        line(changed_lab, "snapshot", "save", str(tmp_path / "earlier.kosnap"))
+    assert any(cache_home.rglob("*.nb")) == (cache == "warm")
+    plant_words(changed_lab, PLANTED + cache)
+
+    assert line(changed_lab, "snapshot", "save", str(redacted), "--redact").status == 0
+    assert line(changed_lab, "snapshot", "save", str(plain)).status == 0
+
+    for place in ("registry", "comment", "deleted", "note"):
+        assert PLANTED + cache + place in all_text(plain)
+    assert leaks(plain, redacted) == []
+    assert verdicts(redacted, ["status", "--json"]) == verdicts(plain, ["status", "--json"])

@@ -1,0 +1,259 @@
+"""A token that expires while something is under way, and is renewed by a credential plugin: nobody notices."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, cast
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.source import NODES, PODS, Cancel, PodRef, UnauthorizedError, WatchEvent
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
+from ko_tui.errors import KoError
+from ko_tui.ovn.verdict import Verdict
+from tests.integration.screens.conftest import own_files
+from tests.integration.source_lab import changed_config, opened
+from tests.support.lab.api.identity import MASTERS, User
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
+from tests.support.lab.scale import ScaleLab
+from tests.support.pods_screen import QUICK, ask, pod, pods_screen
+
+__all__ = ["own_files"]
+V1 = "client.authentication.k8s.io/v1"
+CLIENT = PodRef("default", "client", "client")
+# Prints the token that its issuer holds now, one run after another on file; or complains as a login that has ended.
+PLUGIN = f"""#!{sys.executable}
+import json, os, sys
+here = os.path.dirname(os.path.abspath(__file__))
+with open(os.path.join(here, "runs"), "a") as f: f.write("x")
+token = open(os.path.join(here, "token")).read()
+if not token:
+    sys.exit("your login has ended: log in again")
+print(json.dumps({{"kind": "ExecCredential", "apiVersion": {V1!r}, "status": {{"token": token}}}}))
+"""
+
+
+class Issuer:
+    """Gives tokens to the plugin and takes them back from the API server."""
+
+    def __init__(self, lab: ApiOnlyLab, directory: Path) -> None:
+        self._tokens = lab.server.authenticator.tokens
+        self._directory = directory
+        self._number = 0
+        plugin = directory / "plugin"
+        plugin.write_text(PLUGIN)
+        plugin.chmod(0o700)
+        spec = {"apiVersion": V1, "command": str(plugin), "interactiveMode": "Never"}
+        self.config = changed_config(lab, f"issued-{id(self)}", {"exec": spec})
+        self.renew()
+
+    def renew(self) -> None:
+        """The token so far is refused from now on; the plugin gives the next one."""
+        self.end()
+        self._number += 1
+        self._tokens[self._token()] = User("issued", (MASTERS,))
+        (self._directory / "token").write_text(self._token())
+
+    def end(self) -> None:
+        """The token so far is refused, and the plugin gives none."""
+        self._tokens.pop(self._token(), None)
+        (self._directory / "token").write_text("")
+
+    @property
+    def runs(self) -> int:
+        return len((self._directory / "runs").read_text())
+
+    def _token(self) -> str:
+        return f"issued-{id(self)}-{self._number}"
+
+
+@pytest.fixture
+def issuer(own_api: ApiOnlyLab, tmp_path: Path) -> Iterator[Issuer]:
+    yield Issuer(own_api, tmp_path)
+
+
+def test_between_two_pages_of_a_list(tmp_path: Path) -> None:
+    with ScaleLab(1_100, 2) as lab:
+        issuer = Issuer(lab, tmp_path)
+        pages: list[int] = []
+
+        def page(items: object) -> None:
+            pages.append(len(items))  # type: ignore[arg-type]
+            issuer.renew()
+
+        with opened(lab, "x", kubeconfig=issuer.config) as source:
+            found = source.list(PODS, on_page=page)
+        assert found.complete and len(found.items) == sum(pages) > 1_100
+        assert len({f"{p.namespace}/{p.name}" for p in found.items}) == len(found.items)
+        assert len(pages) >= 3 and issuer.runs == len(pages)
+
+
+def test_while_a_watch_holds(own_api: ApiOnlyLab, issuer: Issuer) -> None:
+    with opened(own_api, "x", kubeconfig=issuer.config, backoff=QUICK) as source:
+        version = source.list(PODS).resource_version
+        cancel = Cancel()
+        events: list[WatchEvent] = []
+
+        def follow() -> None:
+            for event in source.watch(PODS, resource_version=version, cancel=cancel):
+                events.append(event)
+
+        follower = threading.Thread(target=follow, daemon=True)
+        follower.start()
+        names = lambda: [e.object.name for e in events if e.object is not None]  # noqa: E731
+        with opened(own_api) as other:
+            other.create(PODS, "default", pod("before"))
+            until(lambda: "before" in names(), "the first pod")
+            issuer.renew()
+            own_api.faults.add("drop_watch", after=0, times=1)
+            for name in ("cut", "after"):
+                other.create(PODS, "default", pod(name))
+            until(lambda: "after" in names(), "the pod after it")
+        cancel.cancel()
+        follower.join(30)
+        assert names()[:1] == ["before"] and set(names()) == {"before", "cut", "after"}
+        told = [e.type for e in events if e.type in ("LOST", "BACK", "RESYNC")]
+        assert told == ["LOST", "BACK"]  # the cut, and no word of the token
+        assert issuer.runs == 2
+
+
+def test_while_an_exec_runs_and_for_the_next_one(own_api: ApiOnlyLab, issuer: Issuer) -> None:
+    """The server asks for the token at the handshake alone; what runs goes on, the next one renews."""
+    ended = threading.Event()
+    got: list[bytes] = []
+
+    def output(piece: bytes) -> None:
+        if not ended.is_set():
+            ended.set()
+            issuer.renew()
+        got.append(piece)
+
+    with opened(own_api, "x", kubeconfig=issuer.config) as source:
+        source.exec(CLIENT, ["seq", "200000"], on_stdout=output)
+        assert b"".join(got).split()[-1] == b"200000" and issuer.runs == 1
+        assert source.exec(CLIENT, ["echo", "next"]).stdout == b"next\n"
+        assert issuer.runs == 2
+
+
+def test_many_at_once_share_one_renewal(own_api: ApiOnlyLab, issuer: Issuer) -> None:
+    with opened(own_api, "x", kubeconfig=issuer.config) as source:
+        source.list(NODES)
+        issuer.renew()
+        said: list[bytes] = []
+        places = [PodRef("default", name) for name in ("client", "web-0", "server")] * 4
+        threads = [
+            threading.Thread(target=lambda p=p: said.append(source.exec(p, ["echo", "x"]).stdout))
+            for p in places
+        ]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join(30)
+        assert said == [b"x\n"] * len(places) and issuer.runs == 2
+
+
+@pytest.mark.lab
+class OneByOne(Executor):
+    """Runs a task when it is submitted: a command that runs beside others may be refused twice, which is an error."""
+
+    def submit(self, task: Callable[..., Any], /, *arguments: Any, **options: Any) -> Future[Any]:
+        future: Future[Any] = Future()
+        try:
+            future.set_result(task(*arguments, **options))
+        except KoError as error:
+            future.set_exception(error)
+        return future
+
+
+def test_between_the_commands_of_a_trace(running_lab: RunningLab, tmp_path: Path) -> None:
+    """Every command of the trace finds its token refused."""
+    issuer = Issuer(running_lab, tmp_path)
+    ran: list[str] = []
+
+    def note(run: CommandRun, _allowed: bool, _reason: str) -> None:
+        ran.append(run.tool)
+        issuer.renew()
+
+    with opened(running_lab, "x", kubeconfig=issuer.config) as source:
+        session = Cluster(source, SessionOptions(), audit=note)
+        session.pool = cast("ThreadPoolExecutor", OneByOne())
+        result = trace_request(session, parse_line("default/client default/server icmp"))
+        assert result.explained.verdict is Verdict.DELIVERED
+        assert "ovn-trace" in ran and issuer.runs >= 2
+        session.close()
+
+
+def test_a_plugin_that_gives_none_says_why_and_the_session_lives_on(
+    own_api: ApiOnlyLab, issuer: Issuer
+) -> None:
+    with opened(own_api, "x", kubeconfig=issuer.config) as source:
+        source.list(NODES)
+        issuer.end()
+        for question in (lambda: source.list(NODES), lambda: source.exec(CLIENT, ["true"])):
+            with pytest.raises(UnauthorizedError, match="log in again") as caught:
+                question()
+            error: KoError = caught.value
+            assert error.title == "The credential plugin failed" and error.next_step
+        issuer.renew()
+        assert source.list(NODES).items and source.exec(CLIENT, ["true"]).exit_code == 0
+
+
+async def test_the_pods_screen_goes_on(own_api: ApiOnlyLab, issuer: Issuer) -> None:
+    async with pods_screen(own_api, issuer.config, "x") as (driven, _, screen):
+        with opened(own_api) as other:
+            issuer.renew()
+            own_api.faults.add("drop_watch", after=0, times=1, path="/pods")
+            await ask(other.create, PODS, "default", pod("wake"))
+            await ask(other.create, PODS, "default", pod("after"))
+            await driven.sees("wake", "after", "live")
+            assert issuer.runs == 2 and not screen.updates.unwatched and "stopped" not in driven.text()
+
+
+async def test_the_pods_screen_says_that_the_login_has_ended(own_api: ApiOnlyLab, issuer: Issuer) -> None:
+    """What was listed stays in sight with its age; r after a new login brings the news back."""
+    async with pods_screen(own_api, issuer.config, "x") as (driven, _, screen):
+        count = screen.table.count
+        with opened(own_api) as other:
+            issuer.end()
+            own_api.faults.add("drop_watch", after=0, times=1, path="/pods")
+            await ask(other.create, PODS, "default", pod("wake"))
+            await driven.sees("The credential plugin failed", "your login has ended")
+            assert not screen.updates.live and screen.table.count >= count and "client" in driven.text()
+            issuer.renew()
+            await driven.press("r")
+            await driven.sees("live", "wake")
+            await asyncio.to_thread(other.create, PODS, "default", pod("after"))
+            await driven.sees("after")
+            assert not screen.updates.unwatched and "plugin" not in driven.text()
+
+
+def test_who_logs_in_again_goes_on_in_the_same_session(own_api: ApiOnlyLab) -> None:
+    """A token that stands in the kubeconfig itself, as some logins write it there."""
+    tokens = own_api.server.authenticator.tokens
+
+    def log_in(token: str) -> str:
+        tokens[token] = User("person", (MASTERS,))
+        return changed_config(own_api, "logged-in", {"token": token})
+
+    source = open_live(log_in("first"), "x", environment={})
+    try:
+        assert source.list(NODES).items
+        del tokens["first"]
+        with pytest.raises(UnauthorizedError, match="Unauthorized"):
+            source.list(NODES)
+        log_in("second")
+        assert source.list(NODES).items and source.exec(CLIENT, ["true"]).exit_code == 0
+    finally:
+        source.close()

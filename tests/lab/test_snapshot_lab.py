@@ -1,0 +1,115 @@
+"""A snapshot of the real cluster: saved through the API, opened, and the same traces as live."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.snapshot.source import open_snapshot
+from ko_tui.backend.commands.snapshot.save import save_snapshot
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.database_log.log import read_database_log
+from ko_tui.backend.model.state.daemon_logs import read_daemon_logs
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
+from ko_tui.ovn.simulate.random_choices import strip_flow_line
+from ko_tui.ovn.verdict import Verdict
+from tests.support.crash_check import recording_crashes
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import NODES
+
+pytestmark = pytest.mark.lab
+
+REQUESTS = [
+    "default/client default/server icmp",
+    "default/client prod/api-6b9f7 tcp 80",
+    "default/server prod/api-6b9f7 tcp 80",
+    "default/client 10.16.0.1 arp request",
+    "default/vm1 default/client icmp",
+    "vpc2/tenant-a vpc2/tenant-b icmp",
+]
+
+
+@pytest.fixture(scope="module")
+def sessions(
+    running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[tuple[Cluster, Cluster]]:
+    """The live cluster, and a snapshot of it."""
+    live = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
+    file = tmp_path_factory.mktemp("snapshot") / "lab.kosnap"
+    manifest = save_snapshot(live, file)
+    assert not manifest.failed
+    saved = Cluster(open_snapshot(file))
+    yield live, saved
+    saved.close()
+    live.close()
+
+
+@pytest.mark.sample(every=3)
+@pytest.mark.parametrize("line", REQUESTS)
+def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Cluster, Cluster], line: str) -> None:
+    request = parse_line(line)
+    live, saved = (trace_request(session, request).explained for session in sessions)
+    assert live.verdict is not Verdict.UNKNOWN
+    assert saved.verdict is live.verdict
+    assert strip_flow_line(saved.trace.text) == strip_flow_line(live.trace.text)
+    assert [s.title for s in saved.stages] == [s.title for s in live.stages]
+
+
+def test_the_inventory_is_the_same(sessions: tuple[Cluster, Cluster]) -> None:
+    live, saved = (session.inventory().endpoints for session in sessions)
+    assert {e.key for e in saved} == {e.key for e in live}
+
+
+def test_the_logs_of_the_nodes_are_saved(sessions: tuple[Cluster, Cluster]) -> None:
+    live, saved = (read_daemon_logs(session, "kube-ovn-worker2") for session in sessions)
+    assert {"ovn-controller", "kube-ovn-cni"} == set(saved)
+    assert any("Claiming lport web-0.default" in line.text for line in saved["ovn-controller"])
+    assert len(live["kube-ovn-cni"]) == len(saved["kube-ovn-cni"]) > 0
+
+
+@pytest.mark.parametrize("database", ["nb", "sb"])
+def test_the_history_is_saved(sessions: tuple[Cluster, Cluster], database: DatabaseName) -> None:
+    live, saved = (read_database_log(session, database).history for session in sessions)
+    assert saved.since == live.since and len(saved.transactions) > 10
+    times = [each.time for each in live.transactions[: len(saved.transactions)]]
+    assert [each.time for each in saved.transactions] == times
+
+
+@pytest.mark.slow
+def test_nodes_beyond_the_limit_are_not_read_and_are_named(
+    running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.commands.snapshot.save.MAX_NODES", 1)
+    *others, chosen = (node.name for node in NODES)
+    with closing(
+        open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
+    ) as session:
+        manifest = save_snapshot(session, tmp_path / "few.kosnap", nodes=[chosen])
+        assert {run.pod for run in manifest.runs if run.pod.startswith("ovs-ovn")} == {
+            session.ovs(chosen).name
+        }
+    assert [failure.what for failure in manifest.failed] == [
+        f"Open vSwitch of {node}" for node in sorted(others)
+    ]
+
+
+@pytest.mark.slow
+def test_a_snapshot_is_saved_although_checks_crash(
+    sessions: tuple[Cluster, Cluster], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with recording_crashes(), monkeypatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", str(tmp_path))
+        patch.setattr("ko_tui.backend.network.gateways.routes.router_rows", None)
+        patch.setattr("ko_tui.backend.commands.status.collect.evaluate_health", None)
+        manifest = save_snapshot(sessions[0], tmp_path / "lab.kosnap")
+    assert [failure.what for failure in manifest.failed] == ["health", "health"]
+    with closing(Cluster(open_snapshot(tmp_path / "lab.kosnap"))) as saved:
+        assert not collect_health(saved).unread

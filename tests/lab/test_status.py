@@ -1,0 +1,679 @@
+"""The control plane's health on a real cluster, well and with real faults."""
+
+from __future__ import annotations
+
+import copy
+import datetime
+import json
+import re
+import shlex
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube import api_client
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.snapshot.source import open_snapshot
+from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.commands.diagnose.checks import diagnose
+from ko_tui.backend.commands.snapshot.query import SnapshotQuery
+from ko_tui.backend.commands.snapshot.save import save_snapshot
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.commands.status.overview import table_commands
+from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state import clock as cluster_clock
+from ko_tui.backend.network.control_plane import translation
+from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
+from ko_tui.backend.network.control_plane.translation import translation_state
+from ko_tui.cli.entry import main
+from ko_tui.util.clock import now
+from tests.support.lab.api import controllers
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import NODES
+from tests.support.moved_clock import MovedClock
+from tests.support.startup_records import RECORDS
+
+pytestmark = pytest.mark.lab
+
+
+def opened(lab: RunningLab) -> Cluster:
+    return open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
+
+
+@pytest.fixture(scope="module")
+def broken() -> Iterator[RunningLab]:
+    """A lab of its own: what is broken here is mended before the next test."""
+    with RunningLab() as lab:
+        yield lab
+
+
+def health_when(lab: RunningLab, condition: Callable[[Health], bool]) -> Health:
+    """Look until ``condition`` holds."""
+    found: list[Health] = []
+
+    def look() -> bool:
+        session = opened(lab)
+        try:
+            found[:] = [collect_health(session)]
+        finally:
+            session.close()
+        return condition(found[0])
+
+    until(look, "the health to show it", step=0.1)
+    return found[0]
+
+
+def keys(health: Health) -> set[str]:
+    return {finding.key for finding in health.findings}
+
+
+def test_a_well_cluster_is_well_in_strict_mode(running_lab: RunningLab) -> None:
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="strict")
+    session = open_session(options)
+    health = collect_health(session)
+    session.close()
+    assert health.severity is None, health.findings
+
+
+def test_a_well_cluster(running_lab: RunningLab) -> None:
+    session = opened(running_lab)
+    health = collect_health(session)
+    session.close()
+    assert health.severity is None, health.findings
+    assert not health.partial and health.exit_code == 0
+    for database in ("nb", "sb"):
+        members = health.plane.members[database]  # type: ignore[index]
+        assert sorted(m.status.role for m in members) == ["follower", "follower", "leader"]
+        assert all(m.storage == "ok" for m in members)
+    assert sorted(n.state for n in health.plane.northd) == ["active", "standby", "standby"]
+    assert all(c.registered and c.controller == "connected" and c.flows for c in health.chassis)
+    assert health.plane.logical_flows and health.plane.mac_bindings is not None
+    assert {c.name for c in health.plane.components} >= {
+        "ovn-central",
+        "ovs-ovn",
+        "kube-ovn-cni",
+        "kube-ovn-controller",
+    }
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(shutil.which("kubectl") is None, reason="kubectl is not installed")
+def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) -> None:
+    """One of a kind is: they differ by pod and database alone."""
+    session = opened(running_lab)
+    listed = table_commands(collect_health(session))
+    session.close()
+    assert len([c for c in listed if "cluster/status" in c]) == 6
+    assert len([c for c in listed if "dump-aggregate br-int" in c]) == 3
+    kinds = {re.sub(r"(ovn-central|ovs-ovn)-\S+", "POD", c).replace("ovnnb", "ovnsb"): c for c in listed}
+    assert len(kinds) >= 8
+    for line in kinds.values():
+        done = subprocess.run(
+            shlex.split(line), env=running_lab.environment(), capture_output=True, text=True
+        )
+        assert done.returncode == 0 and done.stdout, f"{line}\n{done.stderr}"
+
+
+@pytest.mark.slow
+def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
+    base = ["status", "--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
+    assert main([*base, "--json"]) == 1
+    said = json.loads(capsys.readouterr().out)
+    # A source route of the model misroutes this pod.
+    assert [(f["key"], f["object"]) for f in said["findings"]] == [("unreachable.dns", "default/web-0")]
+    assert said["severity"] == "warning" and len(said["members"]["sb"]) == 3 and len(said["chassis"]) == 3
+    with running_lab.faults.active("http_status", code=500):
+        assert main(base) == 3
+
+
+def test_who_may_not_exec_learns_nothing_bad(
+    running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """A monitor without the right to ask is no outage: unknown, and why."""
+    base = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "noexec", "status"]
+    assert main(base) == 3
+    said = " ".join(capsys.readouterr().out.split())  # lines are wrapped
+    assert "noexec: unknown: " in said and 'User "noexec" cannot get resource "pods/exec"' in said
+    assert "critical" not in said and "components 6/6" in said
+    assert main([*base, "--json"]) == 3
+    assert json.loads(capsys.readouterr().out)["severity"] == "unknown"
+
+
+DIALS = "error dialing backend: dial tcp 172.18.0.2:10250: connect: connection refused"
+
+
+@pytest.mark.sample(every=3)
+@pytest.mark.parametrize(
+    ("asked", "status"),
+    [("8hq4z", 1), ("2kx7p", 1), ("nobody", 3)],
+    ids=["follower", "leader or not", "none"],
+)
+def test_pods_that_cannot_be_asked_are_not_called_dead(
+    running_lab: RunningLab, asked: str, status: int
+) -> None:
+    """The API server does not get through to the kubelets; the databases are well, by the word of who is asked."""
+    path = f"/ovn-central-(?!.*{asked}).*/exec"
+    with running_lab.faults.active("http_status", path=path, code=500, message=DIALS):
+        session = opened(running_lab)
+        health = collect_health(session)
+        session.close()
+    finding, *others = health.findings
+    assert {other.key for other in others} <= {"database.stale"}  # unless the leader is the one that responds
+    severity = Severity.UNKNOWN if status == 3 else Severity.WARNING
+    assert finding.key == "node.unreached" and finding.severity is severity
+    assert "connection refused" in finding.evidence and "kubectl" in finding.next_step
+    assert "restore" not in finding.next_step and health.exit_code == status
+
+
+def test_a_proxy_that_cuts_every_stream_is_no_dead_database(running_lab: RunningLab) -> None:
+    with running_lab.faults.active("cut_stream"):
+        session = opened(running_lab)
+        health = collect_health(session)
+        session.close()
+    assert keys(health) == {"node.unreached"} and health.exit_code == 3
+    assert "proxy" in health.findings[0].next_step
+
+
+def test_a_namespace_without_kube_ovn_is_unknown(
+    running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
+) -> None:
+    base = [
+        "--kubeconfig",
+        str(running_lab.kubeconfig),
+        "--context",
+        "admin",
+        "--kube-ovn-namespace",
+        "nosuch",
+        "status",
+    ]
+    assert main(base) == 3
+    assert "in namespace 'nosuch'" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+def test_a_dead_member(broken: RunningLab) -> None:
+    victim = next(i for i in range(3) if broken.cluster.role(i, "sb") == "follower")
+    broken.cluster.kill_raft_member(victim, "sb")
+    health = health_when(broken, lambda h: "raft.stale_member" in keys(h))
+    finding = next(f for f in health.findings if f.key == "raft.stale_member")
+    assert finding.severity is Severity.WARNING and finding.next_step and finding.effect
+    assert any(m.problem for m in health.plane.members["sb"])
+    broken.cluster.start_raft_member(victim, "sb")
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_a_stuck_member(broken: RunningLab) -> None:
+    """It runs and says nothing: its own time limit shows that."""
+    victim = next(i for i in range(3) if broken.cluster.role(i, "nb") == "follower")
+    pid = broken.cluster.member_pid(victim, "nb")
+    broken.cluster.freeze(pid)
+    try:
+        health = health_when(broken, lambda h: "raft.stale_member" in keys(h))
+        problems = [m.problem for m in health.plane.members["nb"] if m.problem]
+        assert len(problems) == 1 and "stuck" in problems[0]
+        assert list(health.plane.members) == ["nb", "sb"]
+    finally:
+        broken.cluster.thaw(pid)
+    health_when(broken, lambda h: not keys(h))
+
+
+def test_no_quorum(broken: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
+    """Of both databases, as when two nodes are lost: one cause, told once."""
+    victims = [(index, database) for index in (0, 1) for database in ("nb", "sb")]
+    for index, database in victims:
+        broken.cluster.kill_raft_member(index, database)
+    title = "OVN_Northbound and OVN_Southbound have lost quorum"
+    health = health_when(broken, lambda h: title in [f.title for f in h.findings])
+    assert [f.key for f in health.findings if f.key.startswith("raft.")] == ["raft.no_quorum"]
+    assert health.findings[0].severity is Severity.CRITICAL and health.exit_code == 2
+    base = ["--kubeconfig", str(broken.kubeconfig), "--context", "admin"]
+    assert main([*base, "status", "-o", "wide"]) == 2
+    said = [line for line in capsys.readouterr().out.splitlines() if re.match(" [NS]B ", line)]
+    assert len(said) == 3 and all("no leader" in line for line in said)
+    main([*base, "what-if", "--", "nbctl", "acl-del", "ovn-default"])
+    assert capsys.readouterr().out.count("may be stale") == 2
+    for index, database in victims:
+        broken.cluster.start_raft_member(index, database)
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
+    """Diagnose and a snapshot have the same findings."""
+    broken.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
+    for index in range(3):
+        broken.cluster.pause_northd(index)
+    health = health_when(broken, lambda h: "northd.paused" in keys(h) and h.exit_code == 2)
+    assert keys(health) == {"northd.paused", "chassis.stray"}
+    live = opened(broken)
+    report = diagnose(live, probes=False)
+    problems = [check for check in report.checks if check.severity in ("critical", "warning")]
+    # Only diagnose traces the pods, and a source route of the model misroutes one.
+    assert [check for check in problems if check.key != "unreachable.dns"] == health.findings
+    save_snapshot(live, tmp_path / "broken.kosnap")
+    live.close()
+    saved = open_session(SessionOptions(snapshot=str(tmp_path / "broken.kosnap")))
+    again = collect_health(saved)
+    saved.close()
+    assert [(f.severity, f.title, f.evidence) for f in again.findings] == [
+        (f.severity, f.title, f.evidence) for f in health.findings
+    ]
+    assert not again.partial
+    broken.cluster.sbctl("chassis-del", "11111111-2222-3333-4444-555555555555")
+    for index in range(3):
+        broken.cluster.pause_northd(index, resume=True)
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["read-only", "strict"])
+def test_a_change_that_a_paused_northd_leaves(
+    broken: RunningLab, mode: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Strict mode cannot read the log, so only a session that stays open can tell that it lasts."""
+    for index in range(3):
+        broken.cluster.pause_northd(index)
+    health_when(broken, lambda h: "northd.paused" in keys(h))
+    broken.cluster.nbctl("create", "Address_Set", "name=late")
+    session = open_session(SessionOptions(kubeconfig=str(broken.kubeconfig), context="admin", mode=mode))
+    try:
+        first = translation_state(Model(session))
+        problems: list[Problem] = []
+        monkeypatch.setattr(translation, "NORTHD_DELAY", 1.0)
+
+        def has_fault() -> bool:
+            problems.extend(check_all(Model(session), NorthboundRows).problems)
+            return bool(problems)
+
+        until(has_fault, "the mismatch to last", step=0.1)
+    finally:
+        session.close()
+        broken.cluster.nbctl("destroy", "Address_Set", "late")
+        for index in range(3):
+            broken.cluster.pause_northd(index, resume=True)
+    assert not first.overdue and (first.differing == {"Address_Set late"} or first.unchecked)
+    assert [(fault.key, fault.label) for fault in problems] == [("northd.untranslated", "Address_Set late")]
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Its ovn-controller answers and does nothing, so it does not restore the tunnel either."""
+    cluster = broken.cluster
+    node, other = NODES[1], NODES[2]
+
+    def on_node(*argv: str) -> str:
+        return cluster.node_place(node.name).run(*argv).stdout
+
+    on_node("ovn-appctl", "-t", "ovn-controller", "debug/pause")
+    try:
+        names = on_node(
+            "ovs-vsctl", "--bare", "--columns=name", "find", "Interface", f"options:remote_ip={other.ip}"
+        )
+        on_node("ovs-vsctl", "del-port", names.strip())
+        health = health_when(broken, lambda h: "chassis.tunnel" in keys(h))
+        finding = next(f for f in health.findings if f.key == "chassis.tunnel")
+        assert (
+            finding.title == f"Node {node.name} has no tunnel to {other.name}"
+            and finding.facts["address"] == other.ip
+        )
+        monkeypatch.setattr("ko_tui.backend.network.nodes.daemons.STUCK_SECONDS", 0.0)
+        cluster.nbctl("--wait=sb", "sync")
+        health = health_when(broken, lambda h: "chassis.stuck" in keys(h))
+        stuck, tunnel = health.findings
+        assert "delete pod" in stuck.next_step
+        assert tunnel.facts["caused_by"] == stuck.key
+    finally:
+        on_node("ovn-appctl", "-t", "ovn-controller", "debug/resume")
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_the_ends_of_tunnels(broken: RunningLab) -> None:
+    """A tunnel address that no device of its node has, also that of another node; and a device with a small MTU."""
+    node, other, third = NODES
+    place, small = broken.cluster.node_place(node.name), broken.cluster.node_place(other.name)
+
+    def set_address(ip: str) -> None:
+        place.run("ovs-vsctl", "set", "Open_vSwitch", ".", f"external_ids:ovn-encap-ip={ip}")
+
+    try:
+        for address in ("172.18.0.99", third.ip, node.join4):
+            set_address(address)
+            health = health_when(broken, lambda h: "chassis.address" in keys(h))
+            finding = next(f for f in health.findings if f.key == "chassis.address")
+            assert finding.severity == "critical"
+            assert (
+                node.name in finding.title
+                and finding.evidence == f"ovn-encap-ip is {address}; br-phys has {node.ip}"
+            )
+        set_address(node.ip)
+        place.run("ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=vxlan")
+        health = health_when(broken, lambda h: "chassis.tunnel_type" in keys(h))
+        assert health.findings[0].object == node.name
+        place.run("ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=geneve")
+        for mtu, keys_found in (("1457", {"mtu.ovn0"}), ("1458", set())):  # pods have 1400
+            small.run("ip", "link", "set", "eth0", "mtu", mtu)
+            health = health_when(broken, lambda h, wanted=keys_found: keys(h) == wanted)  # type: ignore[misc]
+            assert all(other.name in finding.title for finding in health.findings)
+    finally:
+        set_address(node.ip)
+        place.run("ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=geneve")
+        small.run("ip", "link", "set", "eth0", "mtu", "1500")
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_a_node_whose_ovsdb_server_hangs(broken: RunningLab) -> None:
+    """Its switch forwards on, and new pods there get no network."""
+    place = broken.cluster.node_place(NODES[1].name)
+    pid = place.daemon("ovsdb-server")
+    broken.cluster.freeze(pid)
+    try:
+        health = health_when(broken, lambda h: bool(keys(h)))
+        assert keys(health) == {"chassis.silent"} and "ovsdb-server" in health.findings[0].evidence
+    finally:
+        broken.cluster.thaw(pid)
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_a_node_whose_ovn0_is_down(broken: RunningLab) -> None:
+    place, node = broken.cluster.node_place(NODES[1].name), NODES[1]
+    place.run("ip", "link", "set", "ovn0", "down")
+    health = health_when(broken, lambda h: "node.address" in keys(h))
+    assert health.findings[0].evidence == f"no device that is up has {node.join4}, {node.join6}"
+    place.run("ip", "link", "set", "ovn0", "up")
+    place.run("ip", "addr", "replace", f"{node.join6}/112", "dev", "ovn0", "nodad")
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_interfaces_that_are_down_or_on_two_nodes(broken: RunningLab) -> None:
+    place, other = (broken.cluster.node_place(node.name) for node in NODES[1:])
+    interface = ("find", "Interface", "external_ids:iface-id=client.default")
+    name = place.run("ovs-vsctl", "--bare", "--columns=name", *interface).stdout.strip()
+    for device, key, title in (
+        ("eth1", "node.interface", f"Interface eth1 of node {NODES[1].name} is down"),
+        (name, "port.down", f"Interface {name} of default/client is down on {NODES[1].name}"),
+    ):
+        place.run("ip", "link", "set", device, "down")
+        health = health_when(broken, lambda h, wanted=key: wanted in keys(h))  # type: ignore[misc]
+        assert [finding.title for finding in health.findings] == [title]
+        place.run("ip", "link", "set", device, "up")
+    left_behind = ("set", "Interface", "left", "type=internal", "external_ids:iface-id=client.default")
+    other.run("ovs-vsctl", "add-port", "br-int", "left", "--", *left_behind)
+    health = health_when(broken, lambda h: "port.misplaced" in keys(h))
+    assert NODES[2].name in health.findings[0].next_step
+    other.run("ovs-vsctl", "del-port", "left")
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_a_saved_cluster_has_the_findings_of_its_nodes(broken: RunningLab, tmp_path: Path) -> None:
+    place = broken.cluster.node_place(NODES[1].name)
+    place.run("ip", "link", "set", "eth1", "down")
+    health_when(broken, lambda h: "node.interface" in keys(h))
+    session = opened(broken)
+    save_snapshot(session, tmp_path / "lab.kosnap")
+    session.close()
+    assert keys(collect_health(Cluster(open_snapshot(tmp_path / "lab.kosnap")))) == {"node.interface"}
+    place.run("ip", "link", "set", "eth1", "up")
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_an_active_northd_that_hangs(broken: RunningLab) -> None:
+    """It holds the lock, so no other takes over. Its node responds."""
+    pid = broken.cluster.northd_pid(next(i for i in range(3) if broken.cluster.northd(i) == "active"))
+    broken.cluster.freeze(pid)
+    try:
+        health = health_when(broken, lambda h: bool(keys(h)))
+        assert health.findings[0].key == "northd.none" and "node.unreached" not in keys(health)
+    finally:
+        broken.cluster.thaw(pid)
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_a_pod_without_a_logical_port(broken: RunningLab) -> None:
+    nbctl = broken.cluster.nbctl
+    nbctl("set", "Logical_Switch_Port", "hostile.default", "name=renamed")  # it stays in its port groups
+    try:
+        health = health_when(broken, lambda h: "drift.port_missing" in keys(h))
+    finally:
+        nbctl("set", "Logical_Switch_Port", "renamed", "name=hostile.default")
+    assert any(item.title.startswith("Pod default/hostile has no logical port") for item in health.findings)
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_a_vm_that_is_left_on_two_nodes(broken: RunningLab) -> None:
+    broken.cluster.nbctl(
+        "set", "Logical_Switch_Port", "vm1.default", "options:requested-chassis=kube-ovn-worker2,x"
+    )
+    health = health_when(broken, lambda h: "port.migrated" in keys(h))
+    assert health.findings[0].next_step.endswith("vm1.default options:requested-chassis=kube-ovn-worker2")
+    broken.cluster.nbctl("remove", "Logical_Switch_Port", "vm1.default", "options", "requested-chassis")
+    health_when(broken, lambda h: not keys(h))
+
+
+def test_a_label_on_a_dead_pod(broken: RunningLab) -> None:
+    broken.labels.on_dead_pod("nb")
+    health_when(broken, lambda h: "label.dead_pod" in keys(h))
+    broken.labels.follow()
+
+
+@pytest.mark.slow
+def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Ours is ahead: nothing is wrong with the cluster. A node's is behind: its lease is renewed all the same."""
+    for module in (cluster_clock, api_client):  # the lab lives in this process, with the clock as it is
+        monkeypatch.setattr(module, "now", lambda: now() + 3600)
+    assert not keys(health_when(running_lab, lambda h: bool(h.plane.leases)))
+    monkeypatch.undo()
+    running_lab.labels.controller_clock = datetime.timedelta(minutes=-20)
+    try:
+        health = health_when(running_lab, lambda h: bool(keys(h)))
+        (finding,) = health.findings
+        assert finding.key == "clock.skew" and "20 min behind" in finding.title
+    finally:
+        running_lab.labels.controller_clock = datetime.timedelta()
+    health_when(running_lab, lambda h: not keys(h))
+
+
+def test_a_blind_controller(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(
+        "ko_tui.backend.network.control_plane.controller.RENEWAL_SECONDS", 1.0
+    )  # for which a renewal is waited for
+    broken.labels.controller_is_blind = True
+
+    def stale(lease: dict[str, dict[str, str]]) -> None:
+        lease["spec"]["renewTime"] = "2026-01-01T00:00:00.000000Z"
+
+    broken.patch("Lease", "kube-ovn-controller", "kube-system", stale)
+    health = health_when(broken, lambda h: "controller.blind" in keys(h))
+    assert (
+        "the databases are healthy"
+        in next(f for f in health.findings if f.key == "controller.blind").evidence
+    )
+    broken.labels.follow()
+
+
+@pytest.mark.slow
+def test_a_controller_that_renews_its_lease_and_serves_nobody(
+    broken: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The pod gets a node, and no address, so that the kubelet cannot start it: raft is well all the while."""
+    monkeypatch.setattr(controllers, "START_DELAY", 3600.0)
+
+    def placed(pod: dict[str, dict[str, object]]) -> None:
+        pod["spec"]["nodeName"] = "kube-ovn-worker"
+        since = "2026-01-01T00:00:00Z"
+        pod["status"]["conditions"] = [
+            {"type": "PodScheduled", "status": "True", "lastTransitionTime": since}
+        ]
+
+    def back(pod: dict[str, dict[str, object]]) -> None:
+        del pod["spec"]["nodeName"]
+
+    broken.patch("Pod", "pending", "default", placed)
+    health = health_when(broken, lambda h: "controller.pods_wait" in keys(h))
+    finding = next(f for f in health.findings if f.key == "controller.pods_wait")
+    assert "default/pending" in finding.evidence and "renews its lease" in finding.evidence
+    event: dict[str, object] = {
+        "metadata": {"name": "pending.1", "namespace": "default"},
+        "involvedObject": {"kind": "Pod", "name": "pending", "namespace": "default"},
+        "type": "Warning",
+        "reason": "AcquireAddressFailed",
+        "message": "error=NoAvailableAddress",
+    }
+    broken.server.store.create(broken.server.catalogue.of("Event"), event)
+    health = health_when(broken, lambda h: bool(h.plane.waiting) and bool(h.plane.waiting[0].cause))
+    finding = next(f for f in health.findings if f.key == "controller.pods_wait")
+    assert finding.evidence == "default/pending: error=NoAvailableAddress"
+    broken.patch("Pod", "pending", "default", back)
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_a_chassis_without_a_node(broken: RunningLab) -> None:
+    broken.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
+    health = health_when(broken, lambda h: "chassis.stray" in keys(h))
+    assert health.exit_code == 1
+    broken.cluster.sbctl("chassis-del", "11111111-2222-3333-4444-555555555555")
+    health_when(broken, lambda h: not keys(h))
+
+
+def test_what_was_counted_is_kept(running_lab: RunningLab) -> None:
+    session = opened(running_lab)
+    first, second = collect_health(session), collect_health(session)
+    session.close()
+    assert len(first.series["logical_flows"]) == 1 and len(second.series["logical_flows"]) == 2
+    assert {name for name in second.series if name.startswith("openflow/")} == {
+        f"openflow/{c.node}" for c in second.chassis
+    }
+
+
+@pytest.mark.slow
+def test_an_ovn_central_that_crashes_over_and_over(
+    running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """One cause, with the kubelet's word for it and the log to read; a trace says the same."""
+    pods = [
+        p for p in running_lab.server.store.all(running_lab.server.controllers.pods)[0] if "app" in p.labels
+    ]
+    central = {p.name: p.object["status"] for p in pods if p.labels["app"] == "ovn-central"}
+    ended = {"terminated": {"reason": "OOMKilled", "exitCode": 137}}
+
+    def crashing(pod: dict[str, Any]) -> None:
+        status = pod["status"] = copy.deepcopy(pod["status"])
+        for condition in status["conditions"]:
+            condition["status"] = str(condition["type"] not in ("Ready", "ContainersReady"))
+        (container,) = status["containerStatuses"]
+        waiting = {"waiting": {"reason": "CrashLoopBackOff"}}
+        container |= {"ready": False, "restartCount": 7, "state": waiting, "lastState": ended}
+
+    said = 'unable to upgrade connection: container not found ("ovn-central")'
+    fault = running_lab.faults.add("http_status", path="/ovn-central-.*/exec", code=500, message=said)
+    for name in central:
+        running_lab.patch("Pod", name, "kube-system", crashing)
+    try:
+        health = health_when(
+            running_lab, lambda h: all(c.available == 0 for c in h.plane.components if "central" in c.name)
+        )
+        cause, finding = health.findings
+        assert cause.severity is Severity.CRITICAL and "memory limit" in cause.next_step
+        assert finding.facts["caused_by"] == cause.key and "--previous" in finding.next_step
+        why = "CrashLoopBackOff after 7 restarts, last terminated with OOMKilled (137)"
+        assert finding.evidence.endswith(why)
+        base = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
+        assert main([*base, "trace", "default/client", "default/server", "icmp"]) == 3
+        assert why in capsys.readouterr().err
+    finally:
+        running_lab.faults.remove(fault)
+        for name, status in central.items():
+            running_lab.patch(
+                "Pod", name, "kube-system", lambda pod, status=status: pod.update(status=status)
+            )
+    health_when(running_lab, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: Path) -> None:
+    controllers = broken.server.controllers
+    pods = broken.server.store.all(controllers.pods)[0]
+    pod = next(pod for pod in pods if pod.labels.get("app") == "kube-ovn-controller")
+    status = pod.object["status"]
+    log = controllers.previous_logs[pod.name] = tmp_path / "previous.log"
+    log.write_text("I1226 23:00:54.000000 7 pod.go:1] deleted payroll/ledger-0\n" + RECORDS["cidr-overlap"])
+    container = status["containerStatuses"][0] | {
+        "ready": False,
+        "restartCount": 7,
+        "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+        "lastState": {"terminated": {"reason": "Error", "exitCode": 1}},
+    }
+    crashing = status | {"containerStatuses": [container]}
+    broken.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=crashing))
+    session = opened(broken)
+    try:
+        assert [pod.message_key for pod in all_failed_pods(Model(session))] == ["networks_overlap"]
+        for redact in (False, True):
+            file = tmp_path / f"{redact}.kosnap"
+            SnapshotQuery("save", str(file), redact=redact).run(session)
+            saved = Cluster(open_snapshot(file))
+            health = collect_health(saved)
+            (failed,) = all_failed_pods(Model(saved))
+            text = saved.source.logs(PodRef(failed.namespace, failed.name, failed.container), previous=True)
+            saved.close()
+            assert failed.message_key == "networks_overlap"
+            own = [
+                finding.key for finding in health.findings if finding.key.startswith(("component.", "raft."))
+            ]
+            assert own == ["component.failed"]
+            assert (b"payroll" in text, b"10.16.0.0/24" in text) == (not redact, not redact)
+        del controllers.previous_logs[pod.name]
+        assert [pod.message_key for pod in all_failed_pods(Model(session))] == ["networks_overlap"]
+    finally:
+        session.close()
+        broken.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=status))
+
+
+@pytest.mark.slow
+def test_a_repeated_status_sees_a_write_at_its_next_refresh(
+    broken: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clock = MovedClock(monkeypatch)
+    session = open_session(
+        SessionOptions(kubeconfig=str(broken.kubeconfig), context="admin", is_long_lived=True)
+    )
+    writes = session.writes["nb"]
+
+    def refresh() -> Health:
+        clock.advance(10)
+        return collect_health(session)
+
+    try:
+        assert "port.disabled" not in keys(refresh())
+        until(lambda: writes.state is not None, "the watch of the northbound file")
+        before = writes.state
+        broken.cluster.nbctl("--wait=sb", "lsp-set-enabled", "client.default", "disabled")
+        until(lambda: writes.state != before, "the write to be noticed")
+        health = refresh()
+        assert "port.disabled" in keys(health)
+        assert all(chassis.was_queried for chassis in health.chassis)
+    finally:
+        broken.cluster.nbctl("--wait=sb", "clear", "Logical_Switch_Port", "client.default", "enabled")
+        session.close()

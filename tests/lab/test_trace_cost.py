@@ -1,0 +1,128 @@
+"""What a trace costs the cluster, and that neither its size nor a failed read makes a verdict greener."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.source import PODS, SERVICES, PodRef
+from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.trace.reports import TraceReport
+from ko_tui.backend.paths.trace import engine, service
+from ko_tui.ovn.verdict import Verdict
+from tests.support.lab.round_trips import PATIENT, DelayedSource
+from tests.support.lab.running import RunningLab
+
+pytestmark = pytest.mark.lab
+DROPPED = "default/server prod/api-6b9f7 tcp 80"
+TO_SERVICE = "default/server svc/default/web tcp 80"
+
+
+class Command(Cluster):
+    """One run of ``ko-tui trace``, with its requests."""
+
+    def __init__(self, lab: RunningLab) -> None:
+        self.delayed = DelayedSource(open_live(str(lab.kubeconfig), "admin"))
+        super().__init__(self.delayed, SessionOptions(timing=PATIENT))
+
+    def report(self, line: str) -> TraceReport:
+        report = self.delayed.run(lambda: TraceQuery(words=(line,)).run(self))
+        assert isinstance(report, TraceReport)
+        return report
+
+    def pods_that_ran(self, word: str) -> list[PodRef]:
+        execs = (arguments for _, method, arguments, _ in self.delayed.calls if method == "exec")
+        return [pod for pod, argv in execs if word in argv]
+
+
+@contextmanager
+def command(lab: RunningLab) -> Iterator[Command]:
+    with closing(Command(lab)) as session:
+        yield session
+
+
+@pytest.fixture
+def large(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make ovn-trace as costly in the lab as in a large cluster."""
+    monkeypatch.setattr(engine, "SECONDS_PER_CELL", 1.0)
+
+
+def keys(report: TraceReport) -> set[str]:
+    return {finding.key for finding in report.findings}
+
+
+def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_lab: RunningLab) -> None:
+    for _ in ("with a download", "with the cache"):
+        with command(running_lab) as session:
+            report = session.report(DROPPED)
+            assert report.ok is False and "network_policy" in keys(report)
+            assert report.trace.flows.decided_since
+            assert session.delayed.round_trips <= 15, session.delayed.timeline()
+            (witness,) = session.pods_that_ran("ovn-trace")
+            assert witness != session.leader("sb").pod
+            nodes = {pod.name: Pod(pod).node for pod in session.app_pods("ovs")}
+            asked = [nodes[pod.name] for pod in session.pods_that_ran("connection-status")]
+            assert sorted(asked) == sorted(
+                {report.trace.plan.source.node, report.trace.plan.destination.node}
+            )
+
+
+def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
+    with command(running_lab) as session:
+        assert session.delayed.run(lambda: Why("default/client").run(session)).ok
+        # Usually 11. It depends on which threads get the idle connections; the others need two more each time.
+        assert session.delayed.round_trips <= 18, session.delayed.timeline()
+
+
+@pytest.mark.sample(every=3)
+@pytest.mark.usefixtures("large")
+@pytest.mark.parametrize(
+    "line",
+    [TO_SERVICE, "default/server 10.96.0.100 tcp 80", "default/server 8.8.8.8"],
+)
+def test_a_trace_lists_neither_all_pods_nor_all_services(running_lab: RunningLab, line: str) -> None:
+    with command(running_lab) as session:
+        session.report(line)
+        lists = [(call[2][0], call[3]) for call in session.delayed.calls if call[1] == "list"]
+        scopes = ("namespace", "label_selector", "field_selector")
+        whole = [kind for kind, options in lists if not any(map(options.get, scopes))]
+        assert lists and not {PODS, SERVICES}.intersection(whole)
+
+
+@pytest.mark.usefixtures("large")
+def test_a_large_cluster_gets_the_whole_answer_from_the_copy(running_lab: RunningLab) -> None:
+    with command(running_lab) as session:
+        to_service = session.report(TO_SERVICE)
+        assert to_service.ok and "southbound_copy" in keys(to_service)
+        assert [choice.responds for choice in to_service.trace.choices] == [True] * 3
+        assert not session.pods_that_ran("ovn-trace")
+    with command(running_lab) as session:
+        by_name = session.report("default/client default/server engine=ovn-trace")
+        assert by_name.trace.engine == "ovn-trace" and by_name.trace.return_path is not None
+        assert session.leader("sb").pod not in session.pods_that_ran("ovn-trace")
+
+
+def test_endpoints_that_cannot_be_traced_make_the_verdict_unknown(running_lab: RunningLab) -> None:
+    with (
+        running_lab.faults.active("cut_stream", command="gzip", after=10),
+        running_lab.faults.active("cut_stream", command="tail", after=10),
+        command(running_lab) as session,
+    ):
+        report = session.report(TO_SERVICE)
+    assert report.ok is None and report.trace.diagnosis.deciding.key == "endpoints_not_traced"
+
+
+def test_nodes_beyond_the_limit_make_the_verdict_unknown(
+    running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(service, "MAX_NODES", 0)
+    with command(running_lab) as session:
+        deciding = session.report("default/client svc/kube-system/kube-dns udp 53").trace.diagnosis.deciding
+    assert deciding.verdict is Verdict.UNKNOWN and deciding.facts["nodes"]

@@ -1,0 +1,40 @@
+"""``whois`` finds an owner without listing all pods, and gives the answer of the whole index."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.inventory.owners import read_index
+from ko_tui.backend.commands.inventory.whois import whois
+from tests.support.lab.running import RunningLab
+
+pytestmark = pytest.mark.lab
+WITHOUT_OWNER = ("10.16.200.200", "10.16.0.0", "198.51.100.7")
+
+
+def lists_of_all_pods(lab: RunningLab) -> int:
+    return sum(
+        item.path == "/api/v1/pods" and "Selector" not in item.query
+        for item in lab.audit
+        if item.verb == "list"
+    )
+
+
+def test_every_address_and_name_has_the_same_answer(running_lab: RunningLab) -> None:
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+    with closing(open_session(options)) as whole, closing(open_session(options)) as small, small.question():
+        owners = read_index(whole).owners
+        addresses = {text for owner in owners for text in (*owner.addresses, owner.mac) if text}
+        names = {text for owner in owners if owner.namespace for text in (owner.name, owner.key) if text}
+        assert len(addresses) > 40
+        behind_nat = {owner.key for owner in owners if owner.inner}
+        before = lists_of_all_pods(running_lab)
+        for text in sorted(addresses | (names - behind_nat) | set(WITHOUT_OWNER)):
+            assert whois(small, text) == whois(whole, text)
+        assert lists_of_all_pods(running_lab) == before
+        for text in filter(None, behind_nat):
+            assert whois(small, text) == whois(whole, text)

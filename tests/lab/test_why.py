@@ -1,0 +1,87 @@
+"""``ko-tui why``: pods whose network stops at one step each, as in Kube-OVN's issues, and the step that is named."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+
+import pytest
+
+from tests.lab.command_line import CommandLine
+from tests.support.broken_pods import (
+    STATES,
+    BrokenPod,
+    lost_node,
+    missing_volume,
+    no_route,
+)
+from tests.support.lab.places import NETNS, run
+from tests.support.lab.running import RunningLab
+
+pytestmark = pytest.mark.lab
+
+
+@pytest.fixture
+def pod(running_lab: RunningLab) -> Iterator[BrokenPod]:
+    made = BrokenPod(running_lab, "waiting")
+    made.start()
+    yield made
+    made.stop()
+
+
+@pytest.mark.sample(every=3)
+@pytest.mark.parametrize("undo", STATES, ids=lambda undo: undo.__name__)
+def test_the_first_missing_step_is_named(
+    pod: BrokenPod, line: CommandLine, undo: Callable[[BrokenPod], None]
+) -> None:
+    key, title = STATES[undo]
+    done = line(pod.lab, "why", pod.key, "--json")
+    assert done.status == 0, done.out
+    undo(pod)
+    done = line(pod.lab, "why", pod.key, "--json")
+    steps = json.loads(done.out)["checks"]
+    first = next(step for step in steps if step["severity"] != "ok")
+    assert (done.status, first["key"]) == (1, key)
+    assert title in first["title"] and first["next_step"]
+    components = {"stopped_controller": "kube-ovn-controller", "stopped_cni": "kube-ovn-cni"}
+    if component := components.get(undo.__name__):
+        assert steps[-1]["title"] == f"{component} is not ready"
+    if pod.logged:
+        assert steps[-1]["key"] == "pod.log" and pod.logged in steps[-1]["evidence"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("undo", "state"),
+    [(missing_volume, "pod.not_started"), (lost_node, "node.not_ready"), (no_route, "pod.written")],
+)
+def test_pods_shows_the_cause_that_why_has(
+    pod: BrokenPod,
+    line: CommandLine,
+    monkeypatch: pytest.MonkeyPatch,
+    undo: Callable[[BrokenPod], None],
+    state: str,
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.commands.inventory.missing_steps.GRACE_SECONDS", 0)
+    undo(pod)
+    (row,) = json.loads(line(pod.lab, "pods", f"~^{pod.key}$", "--json").out)["pods"]
+    assert row["check"] == state
+
+
+def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> None:
+    netns = NETNS / pod.lab.cluster.netns(pod.key)
+    run("nsenter", f"--net={netns}", "ip", "route", "del", "default")
+    why = json.loads(line(pod.lab, "why", pod.key, "--json").out)
+    assert [finding["key"] for finding in why["findings"]] == [
+        "pod.no_default_route",
+        "connection.dns",
+        "connection.api",
+    ]
+
+
+@pytest.mark.slow
+def test_a_policy_is_shown_as_in_pods(running_lab: RunningLab, line: CommandLine) -> None:
+    why = json.loads(line(running_lab, "why", "prod/api-6b9f7", "--json").out)
+    pods = json.loads(line(running_lab, "pods", "~^prod/api-6b9f7$", "--json").out)
+    assert [finding["key"] for finding in why["findings"]] == ["connection.blocked"]
+    assert why["findings"][0]["facts"] == pods["findings"][0]["facts"]

@@ -1,0 +1,32 @@
+"""``python -m tests.support.drift STEP FOLDER [WORD]``: is the network what the objects say, and does ko-tui
+notice if not?
+
+record           build the cluster, save it, and make each fault; needs what ``make lab`` needs for the real controller
+judge            find the mutations that change a connection; needs that cluster's OVN in PATH or OVN_PREFIX
+mutations        score ``status`` on them
+faults           score the six commands on the faults
+sample           copy some judged mutations to the fixtures
+
+``record`` and ``judge`` continue where they were stopped. WORD selects mutations by kind or owner, and faults by name.
+"""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+from tests.support.drift import steps
+
+STEPS = {
+    "record": steps.record_faults,
+    "judge": steps.record_mutations,
+    "mutations": steps.score_mutations,
+    "faults": steps.score_faults,
+    "sample": steps.write_sample,
+}
+
+if __name__ == "__main__":
+    if len(sys.argv) < 3 or sys.argv[1] not in STEPS:
+        sys.exit(__doc__)
+    failures = STEPS[sys.argv[1]](Path(sys.argv[2]), *sys.argv[3:4])
+    sys.exit(bool(failures))

@@ -1,0 +1,164 @@
+"""Ask ``status``, ``pods``, ``why``, ``trace``, ``when`` and ``changes`` about a fault, and find contradictions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from datetime import datetime
+from pathlib import Path
+from typing import TypeVar
+
+import msgspec
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.history.connection_history import StateChange
+from ko_tui.backend.commands.history.queries import Changes, When
+from ko_tui.backend.commands.inventory.pods import Pods
+from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.query import Query, Result
+from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.errors import KoError
+from tests.support.drift.fault_lab import Packets
+from tests.support.drift.faults import Fault
+from tests.support.drift.mutation_run import names_any, open_saved, problems, read_later
+
+R = TypeVar("R", bound=Result)
+
+
+class Answers(msgspec.Struct, frozen=True):
+    """What the commands say. ``True`` means no problem and ``None`` unknown."""
+
+    status: Sequence[str]
+    status_names_owner: bool
+    pods: Severity
+    pods_reason: str
+    why: bool | None
+    trace: bool | None
+    trace_delivers: bool
+    trace_names_owner: bool
+    when: bool | None
+    when_before: bool | None
+    when_blames: Sequence[str]
+    changes: Sequence[str]
+
+
+class Record(msgspec.Struct, frozen=True):
+    """``answers`` are those of the live cluster, for a fault that no snapshot shows."""
+
+    packets: Packets
+    answers: Answers | None = None
+
+
+def ask(cluster: Cluster, fault: Fault, start: float) -> Answers:
+    """Run the six commands. ``start`` is the time just before the fault."""
+    words = tuple(fault.connection.split())
+    status = problems(Status().run(cluster).findings)
+    pod = Pods(f"~^{fault.victim}$").run(cluster).pods[0]
+    trace = _unless_refused(TraceQuery(words), cluster)
+    when = _unless_refused(When(words), cluster)
+    states = when.history.states if when else [StateChange(start, None, "", None)]
+    changes = (
+        Changes(since=datetime.fromtimestamp(start).isoformat(), all=True).run(cluster).change_set.listed
+    )
+    return Answers(
+        [f"{finding.key}: {finding.title}" for finding in status],
+        names_any(status, fault.owners),
+        pod.network,
+        str(pod.reason),
+        Why(fault.victim).run(cluster).ok,
+        trace and trace.ok,
+        getattr(trace, "verdict", "") == "delivered",
+        _mentions(trace.findings if trace else (), fault.owners),
+        when and when.ok,
+        next((state.works for state in states if state.time < start and not state.brief), None),
+        list(_blamed(states[0], start)),
+        [f"{change.object.kind} {change.object.path}" for change in changes if change.time >= start],
+    )
+
+
+def _unless_refused(query: Query[R], cluster: Cluster) -> R | None:
+    """Return the result, or None if the command ends with an error. That is no verdict."""
+    try:
+        return query.run(cluster)
+    except KoError:
+        return None
+
+
+def _mentions(findings: Sequence[Finding], owners: Sequence[str]) -> bool:
+    return names_any(findings, owners) or any(
+        owner in finding.title for finding in findings for owner in owners
+    )
+
+
+def _blamed(state: StateChange, start: float) -> Iterator[str]:
+    for cause in state.causes:
+        age = "" if cause.time >= start else "earlier: "
+        yield f"{age}{cause.object.kind} {cause.object.path}: {'; '.join(cause.parts)}"
+
+
+def ask_saved(snapshot: Path, fault: Fault, start: float) -> Answers:
+    """Run the six commands on a snapshot, as if nothing had changed since for a while."""
+    with closing(open_saved(snapshot)) as cluster:
+        read_later(cluster)
+        return ask(cluster, fault, start)
+
+
+def contradictions(fault: Fault, packets: Packets, answers: Answers) -> Iterator[str]:
+    """Yield ``COMMAND: what is wrong`` for each answer that the packets or another answer refute."""
+    yield from _of_status(fault, answers)
+    yield from _of_pod(packets, answers)
+    if fault.owners and packets.works and not answers.trace_names_owner:
+        yield "trace: passes a policy that is not in force, and does not name it"
+    if (answers.trace and not packets.works) or (
+        packets.works and not (answers.trace or answers.trace_delivers)
+    ):
+        yield f"trace: ok is {answers.trace}, but the connection {_outcome(packets.works)}"
+    yield from _of_history(fault, packets, answers)
+
+
+def unknown(answers: Answers) -> list[str]:
+    """Return the commands that gave no verdict."""
+    return [name for name in ("why", "trace", "when") if getattr(answers, name) is None]
+
+
+def _of_status(fault: Fault, answers: Answers) -> Iterator[str]:
+    if fault.owners and not answers.status_names_owner:
+        yield f"status: does not name {fault.owners[0]}; it has {list(answers.status)}"
+    if not fault.owners and answers.status:
+        yield f"status: reports what the objects intend: {list(answers.status)}"
+
+
+def _of_pod(packets: Packets, answers: Answers) -> Iterator[str]:
+    has_problem = answers.pods in (Severity.CRITICAL, Severity.WARNING)
+    if not (packets.gateway or packets.dns):
+        if answers.pods is Severity.OK:
+            yield "pods: ok for a pod that reaches neither its gateway nor DNS"
+        if answers.why:
+            yield "why: ok for a pod that reaches neither its gateway nor DNS"
+    if has_problem and answers.why:
+        yield f"why: ok, but pods has: {answers.pods_reason}"
+    if answers.pods is Severity.OK and answers.why is False:
+        yield "why: a problem, but pods has none"
+
+
+def _of_history(fault: Fault, packets: Packets, answers: Answers) -> Iterator[str]:
+    if answers.when is (not packets.works):
+        yield f"when: ok is {answers.when}, but the connection {_outcome(packets.works)}"
+    if answers.when_before is (not packets.worked):
+        yield f"when: ok was {answers.when_before} before the fault, but then the connection {_outcome(packets.worked)}"
+    if fault.seen_in != "databases":
+        return
+    if not answers.changes:
+        yield "changes: none"
+    names = [*(owner.partition(" ")[2] for owner in fault.owners), fault.row]
+    is_right = any(
+        name in text for name in filter(None, names) for text in answers.when_blames if "earlier" not in text
+    )
+    if packets.works != packets.worked and answers.when is packets.works and not is_right:
+        yield f"when: blames {list(answers.when_blames)}"
+
+
+def _outcome(works: bool) -> str:
+    return "works" if works else "fails"

@@ -1,0 +1,130 @@
+"""The steps of ``python -m tests.support.drift``. They keep their results in a folder, so that scoring needs no lab."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import Counter
+from contextlib import closing
+from pathlib import Path
+
+import msgspec
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.snapshot.archive import Archive, write_archive
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS
+from tests.support.drift import cluster
+from tests.support.drift.fault_lab import made
+from tests.support.drift.fault_run import Answers, Record, ask, ask_saved, contradictions, unknown
+from tests.support.drift.faults import FAULTS, Fault
+from tests.support.drift.mutation_run import (
+    SAMPLE,
+    SAMPLE_SNAPSHOT,
+    Judged,
+    judge_mutations,
+    names_any,
+    status_after,
+)
+from tests.support.lab.kube_ovn.lab import ControllerLab
+from tests.support.recordings import write_records
+
+HEALTHY = "healthy.kosnap"
+MUTATIONS = "mutations.jsonl"
+GOAL = 0.98
+
+
+def record_faults(folder: Path, word: str = "") -> None:
+    """Save the healthy cluster, and each fault that the folder lacks."""
+    (folder / "faults").mkdir(parents=True, exist_ok=True)
+    with ControllerLab() as lab:
+        cluster.build(lab)
+        if not (folder / HEALTHY).exists():
+            time.sleep(STARTUP_SECONDS)  # until no change can be in progress
+            cluster.save(lab, folder / HEALTHY)
+        for fault in FAULTS:
+            file = _record_file(folder, fault)
+            if word in fault.name and not file.exists():
+                with made(lab, fault, file.with_suffix(".kosnap")) as packets:
+                    answers = _ask_lab(lab, fault, packets.start) if fault.seen_in == "cluster" else None
+                file.write_bytes(msgspec.json.encode(Record(packets, answers)))
+
+
+def _ask_lab(lab: ControllerLab, fault: Fault, start: float) -> Answers:
+    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig)))) as session:
+        return ask(session, fault, start)
+
+
+def _record_file(folder: Path, fault: Fault) -> Path:
+    return folder / "faults" / (fault.name.replace(" ", "-").replace("'", "") + ".json")
+
+
+def score_faults(folder: Path, word: str = "") -> list[str]:
+    """Print and return the contradictions."""
+    lines = []
+    faults = [fault for fault in FAULTS if word in fault.name and _record_file(folder, fault).exists()]
+    for fault in faults:
+        file = _record_file(folder, fault)
+        record = msgspec.json.decode(file.read_bytes(), type=Record)
+        answers = record.answers or ask_saved(file.with_suffix(".kosnap"), fault, record.packets.start)
+        if commands := unknown(answers):
+            print(f"{fault.name} | no verdict from {', '.join(commands)}")
+        if word:
+            print(fault.name, record.packets, answers, sep="\n  ")
+        for text in contradictions(fault, record.packets, answers):
+            lines.append(f"{fault.name} | {text}")
+            print(lines[-1], flush=True)
+    contradicted = {line.partition(" | ")[0] for line in lines}
+    print(f"{len(faults) - len(contradicted)} of {len(faults)} faults without a contradiction")
+    return lines
+
+
+def record_mutations(folder: Path) -> None:
+    """Judge the mutations that the folder lacks."""
+    if prefix := os.environ.get("OVN_PREFIX"):
+        os.environ["PATH"] = f"{prefix}/bin:{prefix}/sbin:{os.environ['PATH']}"
+    with (folder / MUTATIONS).open("ab", buffering=0) as stream:
+        for mutation in judge_mutations(folder / HEALTHY, len(_judged(folder))):
+            stream.write(msgspec.json.encode(mutation) + b"\n")
+
+
+def _judged(folder: Path) -> list[Judged]:
+    return msgspec.json.Decoder(Judged).decode_lines((folder / MUTATIONS).read_bytes())
+
+
+def score_mutations(folder: Path, word: str = "") -> bool:
+    """Print the mutations whose owner ``status`` does not name. Return whether they are more than the goal allows."""
+    mutations = [item for item in _judged(folder) if word in " ".join((item.kind, *item.owners))]
+    changing = Counter(mutation.kind for mutation in mutations if mutation.connection)
+    missed: Counter[str] = Counter()
+    for mutation, findings in status_after(folder / HEALTHY, mutations):
+        if not names_any(findings, mutation.owners):
+            missed[mutation.kind] += 1
+            named = [f"{finding.key} {finding.object}" for finding in findings]
+            print(f"{mutation.kind} | {mutation.row} | {mutation.member} | {mutation.owners} | {named}")
+            print(f"    {mutation.connection}", flush=True)
+    for kind, count in sorted(missed.items()):
+        print(f"missed {count} of {changing[kind]}: {kind}")
+    named_count = changing.total() - missed.total()
+    print(f"{len(mutations)} mutations, {changing.total()} change a connection, status names {named_count}")
+    return named_count < GOAL * changing.total()
+
+
+def write_sample(folder: Path) -> None:
+    """Write the smallest mutation of each kind that changes a connection, and the cluster without its logs."""
+    changing = sorted((item for item in _judged(folder) if item.connection), key=_size, reverse=True)
+    write_records(SAMPLE, map(msgspec.to_builtins, {item.kind: item for item in changing}.values()))
+    archive = Archive(folder / HEALTHY)
+    manifest = archive.manifest
+    runs = [run for run in manifest.runs if run.argv[0] == "ovn-appctl"]
+    dropped = {run.out for run in manifest.runs} - {name for run in runs for name in (run.out, run.err)}
+    SAMPLE_SNAPSHOT.unlink(missing_ok=True)
+    with write_archive(SAMPLE_SNAPSHOT) as writer:
+        for name in sorted({*manifest.members} - dropped):
+            writer.add(name, archive.read(name))
+        writer.objects, writer.runs, writer.failed = [*manifest.objects], runs, [*manifest.failed]
+        writer.finish(manifest)
+
+
+def _size(mutation: Judged) -> int:
+    return len(msgspec.json.encode(mutation))

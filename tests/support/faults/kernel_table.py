@@ -1,0 +1,102 @@
+"""Faults of the kernel datapath with offloads on, and healthy connections that look suspicious.
+
+Each has a real connection as its ground truth.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from tests.support.faults import (
+    kernel_healthy,
+    kernel_interface_faults,
+    kernel_node_faults,
+    kernel_port_faults,
+    kernel_reported_faults,
+    kernel_silent_faults,
+)
+from tests.support.faults.making import Fault
+
+# The finding that states the cause of each fault. For firewalld it names only the place: the image has no nft.
+_KEYS = {
+    "a chaos experiment has left its packet loss": "follow.queue",
+    "a redirect to a sidecar that does not run": "follow.iptables_redirect",
+    "one endpoint has opened its port only for IPv4": "follow.iptables_policy",
+    "a rate limit with a burst smaller than a write": "follow.policing",
+    "the node's end of a veth has a small MTU": "follow.port_mtu",
+    "a forgotten loss annotation, over IPv6": "follow.queue",
+    "the bandwidth plugin's device is down": "follow.filter_or_switch",
+    "a pod has reached the limit of its conntrack zone": "follow.zone_full",
+    "a stale tunnel port has the address of a node": "chassis.tunnel",
+    "a node has no memory for fragments": "follow.reassembly",
+    "the tunnel device is down": "follow.tunnel_device_down",
+    "a download from a node whose NIC has a lower MTU than at installation": "follow.nic_mtu",
+    "firewalld rejects the tunnel": "follow.receiver_stack",
+    "the client's node accepts only known ports": "follow.iptables_policy",
+    "a protection against UDP floods limits the tunnel": "follow.iptables_rule",
+    "Tailscale drops the addresses of the join subnet": "follow.iptables_rule",
+    "iptables-legacy drops what iptables-nft accepts for a node port": "follow.iptables_policy",
+    "the conntrack table of a node is full": "follow.conntrack_full",
+    "no route to the tunnel address": "follow.tunnel_route_rejects",
+    "a Docker network overlaps the nodes' network": "follow.tunnel_detour",
+    "strict reverse path filter with a second NIC": "follow.reverse_path",
+    "a cloud agent's source route hides the routes to pods": "follow.by_another_interface",
+    "one node still requires IPsec": "follow.ipsec_required",
+    "IPsec has no security association for the replies": "follow.ipsec_one_side",
+    "another CNI has left a tc filter on the NIC": "follow.tc_filter",
+    "the NIC's queue for the tunnel overflows": "follow.nic_queue",
+    "MTU black hole at the first write": "follow.mtu",
+    "one link of a bundle is dead": "follow.wire_some",
+    "a static ARP entry outlives a node's NIC": "follow.tunnel_mac",
+    "tunnel packets arrive with a bad checksum": "follow.tunnel_checksum",
+    "a Service's external IP is the address of a node": "follow.tunnel_local",
+    "a VPN sidecar takes the route to the DNS Service": "follow.by_another_interface",
+    "replies to a node are larger than the MTU of ovn0": "follow.ovn0_mtu",
+    "packets from outside are larger than the pod's MTU": "follow.sender_mtu",
+    "kube-proxy drops replies that return by another node": "follow.not_masqueraded",
+    "a flow is older than the rule that masquerades it": "follow.not_masqueraded",
+    "tunnel packets leave with a second address of the node": "follow.tunnel_source",
+    "an accepted VPN route takes the replies to a node": "follow.tunnel_other_device",
+    "the route to a node has a lower MTU than the NIC": "follow.route_mtu",
+    "a receiver has lost its IPsec key": "follow.ipsec_no_state",
+    "two nodes have different IPsec keys": "follow.ipsec_error",
+    "a VPN's packet mark has the kubelet's drop bit": "follow.iptables_rule",
+    "the receive buffer of a log collector is full": "follow.receive_buffer",
+    "the pod's end of a veth has a small MTU": "follow.pod_mtu",
+    "the network loses a fifth of an upload": "follow.wire_some",
+    "a tc filter is left on the tunnel device": "follow.tc_filter",
+    "a host port takes the tunnel's port": "follow.tunnel_dnat",
+    "a pod has changed its MAC address": "follow.other_mac",
+    "a node has a stale MAC address for the join gateway": "follow.old_neighbour",
+    "a packet mark sends the tunnel to another routing table": "follow.tunnel_rerouted",
+    "forwarding is off on the NIC alone": "follow.no_forwarding",
+    "a policer on the NIC loses part of an upload": "follow.tc_filter",
+    "netem in the client loses part of an upload": "follow.checksum_netem",
+    "a client's firewall drops the replies": "follow.iptables_rule",
+}
+
+# follow finds neither place nor cause here, since it does not watch the node that drops the replies.
+_NOT_FOUND = "kube-proxy drops replies that return by another node"
+
+
+def _with_expected_answer(fault: Fault) -> Fault:
+    fault = replace(fault, key=_KEYS[fault.name])
+    return replace(fault, node="", layer="", cause="another node") if fault.name == _NOT_FOUND else fault
+
+
+FAULTS = tuple(
+    _with_expected_answer(fault)
+    for fault in (
+        *kernel_port_faults.FAULTS,
+        *kernel_node_faults.FAULTS,
+        *kernel_reported_faults.FAULTS,
+        *kernel_silent_faults.FAULTS,
+        *kernel_interface_faults.FAULTS,
+    )
+)
+HEALTHY = (
+    *kernel_healthy.HEALTHY,
+    *kernel_reported_faults.HEALTHY,
+    *kernel_silent_faults.HEALTHY,
+    *kernel_interface_faults.HEALTHY,
+)

@@ -1,0 +1,125 @@
+"""One short journey to each screen of the demo, by keys at 80x24, and its picture.
+
+Queries finish before the call that starts them returns, so no thread decides what is shown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+import pytest
+import time_machine
+from syrupy.assertion import SnapshotAssertion
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.render.folding import FRAME
+from ko_tui.render.lines import plain
+from ko_tui.screens.help import help_lines
+from ko_tui.widgets.commands import SCREEN_MODES
+from tests.integration.screens.conftest import TIMING, Driven, Running, open_demo, own_files, running
+from tests.integration.screens.pictures import Pictures
+from tests.unit.outputs.recording import NOW
+
+__all__ = ["own_files", "running"]
+
+
+class Journey(NamedTuple):
+    """``steps``: keys, or lines that begin with a colon. ``screen``: the class of the screen that they lead to."""
+
+    steps: tuple[str, ...]
+    screen: str
+
+
+DROPPED = ":trace default/server prod/api-6b9f7 tcp 80"
+JOURNEYS = {
+    "status": Journey(("1", "down"), "StatusScreen"),
+    "status-tables": Journey(("1", "up", "enter"), "StatusTablesScreen"),
+    "pods": Journey(("2", "down"), "PodsScreen"),
+    "pod-groups": Journey(("B",), "PodGroupsScreen"),
+    "trace": Journey(("3",), "BuilderScreen"),
+    "trace-result": Journey((":trace default/client svc/kube-system/kube-dns udp 53",), "TraceScreen"),
+    "trace-dropped": Journey((DROPPED,), "TraceScreen"),
+    "why-not": Journey((DROPPED, "w"), "WhyNotScreen"),
+    "history": Journey((":trace default/client svc/default/empty tcp 80", ":when"), "HistoryScreen"),
+    "pipeline": Journey(("4", "down"), "PipelineScreen"),
+    "pipeline-tables": Journey((":lflow ovn-default",), "FlowsScreen"),
+    "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),
+    "reach": Journey(("5",), "GridScreen"),
+    "reach-pod": Journey((":reach prod/api-6b9f7 tcp 80",), "ReachScreen"),
+    "map": Journey(("8", "down"), "MapScreen"),
+    "what-if": Journey((":what-if",), "WhatIfScreen"),
+    "changes": Journey(("6", "down"), "ChangesScreen"),
+    "drops": Journey(("7", "down"), "DropsScreen"),
+    "openflow": Journey((":openflow",), "OpenFlowScreen"),
+    "node-flows": Journey((":openflow kube-ovn-worker",), "NodeFlowsScreen"),
+    "console": Journey((":nbctl show",), "ConsoleScreen"),
+    "capture": Journey((":capture",), "CaptureScreen"),
+    "operations": Journey((":operations",), "OperationsScreen"),
+    "netpol": Journey((":netpol",), "PoliciesScreen"),
+    "sg": Journey((":sg",), "GroupsScreen"),
+    "help": Journey(("question_mark",), "TextScreen"),
+}
+
+
+def run_now(work: Callable[[], None], _name: str) -> None:
+    work()
+
+
+async def take_step(driven: Driven, step: str) -> None:
+    """Press a key or give a line, and wait until the screen that follows has loaded."""
+    if step.startswith(":"):
+        await driven.command(step[1:])
+    else:
+        await driven.press(step)
+    await driven.until(lambda: getattr(driven.app.screen, "load_started", True), f"the screen after {step}")
+    await driven.settled()
+
+
+@pytest.mark.parametrize("name", JOURNEYS)
+async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str) -> None:
+    journey = JOURNEYS[name]
+    timing = TIMING._replace(start_task=run_now)
+    with time_machine.travel(NOW):
+        async with running(open_session=open_demo, timing=timing) as driven:
+            for step in journey.steps:
+                await take_step(driven, step)
+            await driven.until(lambda: type(driven.app.screen).__name__ == journey.screen, journey.screen)
+            pictures = Pictures(driven, snapshot)
+            await pictures.take(name)
+            help_page = [plain(line).rstrip() for line in help_lines(driven.app.screen)]
+    assert len(help_page) <= 18
+    assert max(map(len, help_page)) <= 80 - FRAME
+    assert not pictures.differ, "Look at the picture; if it is right, run make record."
+
+
+def test_every_place_has_a_journey() -> None:
+    assert {place.mode for place in SCREEN_MODES} <= JOURNEYS.keys()
+
+
+async def test_pods_opens_on_the_namespace_of_n(running: Running) -> None:
+    session = open_session(SessionOptions(demo=True, namespace="prod"))
+    async with running(open_session=lambda: session, timing=TIMING._replace(start_task=run_now)) as driven:
+        assert {end.namespace for end in driven.app.screen.table.shown()} == {"prod"}
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        (":flows /no-such-word",),
+        (":flows /no-such-word", "2", "4"),
+        (":flows ovn-default /no-such-word",),
+        (":flows /10.96.0.10", "2", "4"),
+        (":map no-such-word",),
+    ],
+)
+async def test_escape_clears_the_filter_before_it_leaves(running: Running, steps: tuple[str, ...]) -> None:
+    async with running(open_session=open_demo, timing=TIMING._replace(start_task=run_now)) as driven:
+        for step in steps:
+            await take_step(driven, step)
+        screen = driven.app.screen
+        assert screen.filter_text()
+        await take_step(driven, "escape")
+        assert driven.app.screen is screen
+        assert not screen.filter_text()

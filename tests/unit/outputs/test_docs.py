@@ -1,0 +1,41 @@
+"""The commands and links of the docs work. ``tests/lab/ovn_tools`` runs the commands that need ovn-northd."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+import pytest
+
+from tests.support.doc_commands import PAGES, DocCommand, doc_commands, run_on_demo
+from tests.support.folders import ROOT
+from tests.support.texts import english_templates
+
+__all__ = ["run_on_demo"]
+COMMANDS = doc_commands()
+QUICK = doc_commands([ROOT / "README.md", ROOT / "docs/tutorial.md"])
+
+
+@pytest.mark.parametrize(
+    "command",
+    [pytest.param(command, marks=[] if command in QUICK else [pytest.mark.slow]) for command in COMMANDS],
+    ids=str,
+)
+def test_command(command: DocCommand, run_on_demo: Callable[[DocCommand], None]) -> None:
+    if command.parse() and not command.needs_northd:
+        run_on_demo(command)
+
+
+def test_all_commands_parse_and_most_can_run() -> None:
+    assert sum(command.parse() for command in COMMANDS) > 30
+
+
+def test_links_and_paths_exist() -> None:
+    texts = {page: page.read_text() for page in (*PAGES, ROOT / "CONTRIBUTING.md")}
+    paths = [
+        page.parent / link for page, text in texts.items() for link in re.findall(r"\]\(([\w./-]+)[#)]", text)
+    ]
+    everything = "\n".join([*texts.values(), *english_templates()])
+    paths += [ROOT / path for path in re.findall(r"\b(?:docs|deploy)/[\w/-]+\.\w+", everything)]
+    assert len(paths) > 50
+    assert [path for path in paths if not path.exists()] == []
