@@ -1,8 +1,7 @@
 """The CPU time of comparing all objects with the northbound database: the first time, and after one change.
 
-The cluster is the saved one of the real controller, with the objects and rows of ``tests/support/lab/big``
-added in memory.
-``PODS=20000`` sets its size. The times leave out listing the objects and copying the database.
+The cluster is the saved one of the real controller, with the objects and rows of ``tests/support/lab/big`` added in
+memory. ``PODS=20000`` sets its size. The times leave out listing the objects and copying the database.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Helpers, data and fixtures that several test modules share."""
+"""What several tests share. This file is imported before pytest can rewrite it: PYTEST_DONT_REWRITE."""

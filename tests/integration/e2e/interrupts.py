@@ -1,9 +1,8 @@
 """End ko-tui at random moments of its start, on a terminal of its own.
 
-``python -m tests.integration.e2e.interrupts [RUNS [SEED]]`` interrupts that many starts and ends as many
-quickly; it prints the
-seed, and every defect: a run that did not end or ended with another status, a traceback, a process that stayed, a
-terminal that is not as before.
+``python -m tests.integration.e2e.interrupts [RUNS [SEED]]`` interrupts that many starts and ends as many quickly;
+it prints the seed, and every defect: a run that did not end or ended with another status, a traceback, a process
+that stayed, a terminal that is not as before.
 """
 
 from __future__ import annotations

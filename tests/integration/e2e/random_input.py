@@ -1,8 +1,8 @@
 """Type random bytes into the program, and count the runs that end other than by its own keys.
 
 ``python -m tests.integration.e2e.random_input [RUNS [FIRST_SEED]]`` prints the seed of every run that found a
-defect, and what it
-was; the same seed types the same bytes again. The start, the size of the terminal and its changes differ too.
+defect, and what it was; the same seed types the same bytes again. The start, the size of the terminal and its
+changes differ too.
 """
 
 from __future__ import annotations

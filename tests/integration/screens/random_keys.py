@@ -1,8 +1,7 @@
 """Press random keys in the program until one of them ends it.
 
-``python -m tests.integration.screens.random_keys [SESSIONS [FIRST_SEED]]`` runs sessions on the demo snapshot,
-each with a seed of
-its own, and prints the seed of every session that a defect ended; with ``-v`` the traceback too.
+``python -m tests.integration.screens.random_keys [SESSIONS [FIRST_SEED]]`` runs sessions on the demo snapshot, each
+with a seed of its own, and prints the seed of every session that a defect ended; with ``-v`` the traceback too.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Compare objects and rows in the settled states of the recordings, and print the differences by key.
 
 ``python -m tests.support.replay.drift [KEY [RELEASE [FILE [CASE]]]]``, each a pattern. Each state is compared
-incrementally,
-from the one before it. With FRESH=1 it is also compared from the start, which shows reads that were not recorded.
+incrementally, from the one before it. With FRESH=1 it is also compared from the start, which shows reads that were
+not recorded.
 """
 
 from __future__ import annotations
