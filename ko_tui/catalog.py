@@ -1,6 +1,6 @@
-"""Texts whose key is data: findings, stages, registers, fields and log messages.
+"""Texts whose key is data: stages, registers, fields and log messages.
 
-``title = "..."`` in the table ``[quorum]`` of ``texts/checks.toml`` has the key ``checks.quorum.title``. The keys of
+``aborted = "..."`` in the table ``[causes]`` of ``texts/clues.toml`` has the key ``clues.causes.aborted``. The keys of
 ``texts/explain.toml`` have no prefix. In a translation, the key is the gettext context. All other texts are written
 where they are used: see ``i18n.py``.
 """
@@ -55,7 +55,7 @@ def read_entry(file: str, name: str) -> Any:
 
 @cache
 def read_texts(file: str) -> Mapping[str, Any]:
-    """Return the English content of a file, such as ``checks`` or ``ovn/stages``."""
+    """Return the English content of a file, such as ``clues`` or ``ovn/stages``."""
     return load_toml(DIRECTORY / f"{file}.toml")
 
 

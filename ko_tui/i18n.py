@@ -1,7 +1,7 @@
 """Texts in the user's language.
 
 Write English where it is used: ``tr("Node {node} not found.", node=name)``. Translations are gettext catalogues in
-``locale/``; ``make translations`` adds new texts to them. Texts whose key is data, such as those of findings and
+``locale/``; ``make translations`` adds new texts to them. Texts whose key is data, such as those of registers and
 stages, are in ``catalog.py``.
 """
 

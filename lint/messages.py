@@ -43,11 +43,7 @@ def extract(package: Path) -> Extraction:
                 extraction.messages.update(Message(text) for text in _help_of(node))
     for path in (package / "texts").rglob("*.toml"):
         file = path.relative_to(package / "texts").with_suffix("").as_posix()
-        extraction.messages.update(
-            Message(text, key)
-            for key, text in catalog.texts_by_key(file).items()
-            if not key.endswith(".severity")
-        )
+        extraction.messages.update(Message(text, key) for key, text in catalog.texts_by_key(file).items())
     return extraction
 
 

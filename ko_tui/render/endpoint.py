@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ko_tui.backend.commands.inventory.row_state import RowState
 from ko_tui.i18n import N_, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, padded, text_lines, warnings
@@ -26,8 +27,8 @@ _KIND_TITLES = {
     "address": N_("Address"),
 }
 # These states have no known problem, but get no tick: not everything was checked, or not recently.
-_PARTLY_CHECKED = ("network.unrecorded", "network.node_unqueried", "network.inside_skipped")
-_UNCHECKED_STATES = (*_PARTLY_CHECKED, "network.checking", "connection.old")
+_PARTLY_CHECKED = (RowState.UNRECORDED.key, RowState.NODE_UNQUERIED.key, RowState.INSIDE_SKIPPED.key)
+_UNCHECKED_STATES = (*_PARTLY_CHECKED, RowState.CHECKING.key, RowState.OLD.key)
 
 
 def state_piece(state: Finding | None, *, brief: bool = True) -> Piece:
@@ -38,9 +39,9 @@ def state_piece(state: Finding | None, *, brief: bool = True) -> Piece:
     if state is None:
         return "", ""
     glyph, tone = sign("info" if state.key in _UNCHECKED_STATES else state.severity)
-    if state.key == "network.checking":
+    if state.key == RowState.CHECKING.key:
         glyph = glyphs().ellipsis
-    if brief and state.key in ("network.well", "network.checking", *_PARTLY_CHECKED):
+    if brief and state.key in (RowState.WELL.key, RowState.CHECKING.key, *_PARTLY_CHECKED):
         return glyph, tone
     return f"{glyph} {state.title}", tone
 

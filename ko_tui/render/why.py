@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ko_tui.backend.commands.inventory.empty_service import SELECTED_PODS
 from ko_tui.backend.commands.inventory.whois import WhoisResult
 from ko_tui.backend.commands.inventory.why import Why, WhyResult
 from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
@@ -28,7 +27,7 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
             steps = report_lines(result.checks, page.text_width, show_passed=True, in_order=True)
             return [[(result.title, "strong")], *steps]
         case ReachResult():
-            causes = [finding for finding in result.findings if finding.key == SELECTED_PODS]
+            causes = [finding for finding in result.findings if "selector" in finding.facts]
             sources = render_reach(result, ReachQuery(words, all=query.all), page)
             cause_lines = report_lines(causes, page.text_width, show_passed=True)[1:]  # the first is empty
             return [*cause_lines, BLANK, *sources] if causes else sources

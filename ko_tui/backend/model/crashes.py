@@ -10,10 +10,9 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import ParamSpec, TypeVar
 
-from msgspec.structs import astuple
-
-from ko_tui.backend.model.finding import Finding, make_finding
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.util.crash_log import append_traceback, crash_log_path
 
 P = ParamSpec("P")
@@ -82,8 +81,17 @@ def _record(error: Exception) -> Crash:
         if (name, place) not in _reports:
             _reports[name, place] = _write_report(error)
         report = _reports[name, place]
-        finding = make_finding(CRASHED, "" if report else "unsaved", error=name, place=place, report=report)
-    crash = Crash(*astuple(finding))
+    if report:
+        title = tr("A check crashed; see {report}", report=report)
+        advice = tr("This is a bug in ko-tui. Please report it with that file.")
+    else:
+        title = tr("A check crashed, and its report could not be written")
+        advice = tr("This is a bug in ko-tui. Please report it with this message.")
+    facts = {"error": name, "place": place, "report": report}
+    evidence = tr("{error} in {place}", **facts)
+    crash = Crash(
+        Severity.UNKNOWN, CRASHED, title, evidence, tr("Its result is unknown."), advice, facts=facts
+    )
     report_crashes([crash])
     return crash
 

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
-from functools import cache
 from typing import Any
 
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.catalog import has_text, text_for, texts_by_key
 from ko_tui.i18n import Phrase, join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
@@ -31,7 +29,6 @@ class Severity(StrEnum):
 RANK = {severity: rank for rank, severity in enumerate(Severity)}
 NOTES = (Severity.INFO, Severity.SKIPPED)
 PASSED = frozenset({Severity.OK, Severity.SKIPPED})
-_TEXT_PARTS = ("title", "evidence", "effect", "next")
 
 
 class Finding(Struct, frozen=True):
@@ -59,25 +56,10 @@ class Finding(Struct, frozen=True):
         return hash((self.key, self.object, self.title, self.evidence))
 
 
-def make_finding(key: str, /, *cases: str, about: str = "", **facts: object) -> Finding:
-    """Return the finding ``key``, with its severity and its texts from texts/checks.toml.
-
-    ``cases`` select variants, and a later one overrides an earlier one; "" is ignored. The case ``many`` applies if the
-    fact ``count`` is not 1. ``about`` is the name of the object. ``facts`` fill the placeholders, and those that are
-    plain values (not translated texts) are kept in ``Finding.facts``.
-    """
-    many = "many" if facts.get("count", 1) != 1 else ""
-    definition = definition_of(key, (many, *cases))
-    title, evidence, effect, next_step = (
-        text_for(definition[part], **facts) if part in definition else "" for part in _TEXT_PARTS
-    )
-    severity = Severity(definition["severity"])
-    return Finding(severity, key, title, evidence, effect, next_step, about, plain_facts(facts))
-
-
 def unread(name: str, why: str, advice: str = "", *, about: str = "") -> Finding:
     """Return the finding, of severity UNKNOWN, that ``name`` could not be read."""
-    return make_finding("unread", about=about, name=name, why=why, advice=advice)
+    facts = plain_facts({"name": name, "why": why, "advice": advice})
+    return Finding(Severity.UNKNOWN, "unread", name, why, next_step=advice, object=about, facts=facts)
 
 
 def caused_by(finding: Finding, root: Finding) -> Finding:
@@ -111,32 +93,6 @@ def causes_first(findings: Sequence[Finding], order: Callable[[Finding], Any] | 
             family[0] = replace(family[0], severity=finding.severity)
     families.sort(key=lambda family: (RANK[family[0].severity], order(family[0]) if order else 0))
     return [finding for family in families for finding in family]
-
-
-def definition_of(key: str, cases: Iterable[str]) -> dict[str, str]:
-    """Return the ``severity`` of a finding, and the catalog key of each text that it has, such as ``title``.
-
-    A case inherits from the finding, and the finding from its family, which is the first part of its key. A case that
-    is named after a severity sets that severity and inherits only the title.
-    """
-    family = key.partition(".")[0]
-    base = _own_definition(family) | _own_definition(key)
-    definition = base
-    for case in cases:
-        if case in RANK:
-            definition = {"severity": case, "title": base["title"]}
-        definition = definition | (_own_definition(f"{key}.{case}") or _own_definition(f"{family}.{case}"))
-    return definition
-
-
-@cache
-def _own_definition(name: str) -> dict[str, str]:
-    """Return what a family, finding or case defines itself, without what it inherits."""
-    text_keys = {part: f"checks.{name}.{part}" for part in _TEXT_PARTS}
-    definition = {part: key for part, key in text_keys.items() if has_text(key)}
-    if severity := texts_by_key("checks").get(f"checks.{name}.severity"):
-        definition["severity"] = severity
-    return definition
 
 
 def plain_facts(facts: Mapping[str, object]) -> dict[str, object]:

@@ -12,11 +12,11 @@ from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.budget import MAX_POD_EXECS, Budget, choose_pods
 from ko_tui.backend.model.current import using_model
-from ko_tui.backend.model.finding import Finding, make_finding
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.state.chassis import read_chassis
 from ko_tui.errors import KoError
-from ko_tui.i18n import join
+from ko_tui.i18n import join, tr
 
 MAX_NODES = 5  # each takes one exec, and more for its pods and its routes
 
@@ -91,9 +91,14 @@ class NodeLimit:
     @property
     def findings(self) -> list[Finding]:
         """The finding that some nodes were not queried, if that is so."""
-        if nodes := self.left_out:
-            return [make_finding("nodes.left_out", left=len(nodes), total=len(self._offered), nodes=nodes)]
-        return []
+        nodes = self.left_out
+        if not nodes:
+            return []
+        facts = {"left": len(nodes), "total": len(self._offered), "nodes": nodes}
+        title = tr("Open vSwitch was not queried on {left:,} of {total:,} nodes.", **facts)
+        effect = tr("A stopped daemon or an interface that is down there does not show in the result.")
+        advice = tr("To query every node: ko-tui reach --all-nodes")
+        return [Finding(Severity.SKIPPED, "nodes.left_out", title, "", effect, advice, facts=facts)]
 
     @property
     def notes(self) -> list[str]:

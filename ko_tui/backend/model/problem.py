@@ -167,6 +167,11 @@ class Problem(Struct, frozen=True):
         """The node or pod that has this problem for as long as it gets no address, or ""."""
         return ""
 
+    @property
+    def awaits_chassis(self) -> bool:
+        """Whether its subject has this problem for as long as its node has no chassis."""
+        return False
+
     def facts(self) -> dict[str, object]:
         """Return the values for its texts and for JSON."""
         subject = self.subject

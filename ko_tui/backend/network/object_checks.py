@@ -9,6 +9,8 @@ from ko_tui.backend.network.gateways import bfd, bgp, nat, routes, subnet_gatewa
 from ko_tui.backend.network.objects import deletions, events, readiness, references
 from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
 from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests
+from ko_tui.backend.network.subnets.refusals import check as refusals
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.i18n import N_
 
 __all__ = [
@@ -20,6 +22,7 @@ __all__ = [
     "manifests",
     "readiness",
     "references",
+    "refusals",
     "vips",
 ]
 
@@ -33,6 +36,7 @@ TOPOLOGY: tuple[type[Subject], ...] = (
 AUDITS: tuple[type[Subject], ...] = (
     ObjectAudit,
     Outlier,
+    PendingPod,
     events.WarnedObject,
     bgp.BgpSpeaker,
     nat.NatGatewayPod,

@@ -17,12 +17,14 @@ from ko_tui.backend.commands.status.model import LOAD_BALANCERS, NODE_CONDITIONS
 from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.backend.model.finding import Severity, is_consequence
 from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.raft_state import is_unknown, leads
 from ko_tui.backend.network.nodes.daemons import MAX_NB_CFG_LAG
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
+from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.i18n import plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
@@ -349,7 +351,7 @@ def _faulty_ports(health: Health) -> list[str]:
 
 def _stale_services(health: Health) -> list[str]:
     differences = health.differences
-    return list(dict.fromkeys(item.owner.path for item in differences if item.key == "drift.service"))
+    return list(dict.fromkeys(item.owner.path for item in differences if item.key == ServiceRows.key))
 
 
 def _lacking_balancers(health: Health) -> list[str]:
@@ -363,7 +365,7 @@ def _ports_line(health: Health) -> Line:
         return signed("warning", plural(count, "{count:,} port fault", "{count:,} port faults"))
     if PORTS in health.unread:
         return signed("unknown", tr("{name} unknown", name=tr("ports")))
-    if any(finding.key == "controller.pods_wait" for finding in health.findings):
+    if any(finding.key == PodWaits.key for finding in health.findings):
         return signed("warning", tr("{count:,} without IP", count=len(health.plane.waiting)))
     return signed("ok", tr("all ports bound"))
 

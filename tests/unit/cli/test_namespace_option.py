@@ -13,7 +13,8 @@ from ko_tui.backend.access.progress import tracking
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.inventory.pod_network import pod_network
 from ko_tui.backend.commands.inventory.pod_survey import PodSurvey, read_states
-from ko_tui.backend.model.finding import Severity, make_finding
+from ko_tui.backend.commands.inventory.row_state import RowState
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.cli.entry import main
@@ -145,8 +146,10 @@ def test_an_acl_that_cannot_be_read_is_not_called_removed(monkeypatch: pytest.Mo
         flow_objects(session, [uuid], required="ACL")
 
 
-@pytest.mark.parametrize("key", ["checking", "untraced", "unrecorded", "node_unqueried"])
-def test_a_state_that_left_something_out_has_no_tick(key: str) -> None:
-    state = make_finding(f"network.{key}")
+@pytest.mark.parametrize(
+    "row", [RowState.CHECKING, RowState.UNTRACED, RowState.UNRECORDED, RowState.NODE_UNQUERIED]
+)
+def test_a_state_that_left_something_out_has_no_tick(row: RowState) -> None:
+    state = row.finding()
     assert state_piece(state)[1] != "good"
     assert state_rank(state) < state_rank(None)

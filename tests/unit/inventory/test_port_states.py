@@ -52,6 +52,12 @@ def test_what_cannot_be_read_is_unknown(
     assert state and state.key == key
 
 
+def test_an_unread_state_names_its_source_and_reason(model: Cluster) -> None:
+    result = CheckResult(unread={None: [UnreadError("timed out", is_error=True, source="Subnet")]})
+    state = state_of_client(model, EndpointChecks(result))
+    assert state and (state.facts, state.evidence) == ({"name": "Subnet"}, "timed out")
+
+
 def test_no_tick_until_the_connections_are_judged(model: Cluster) -> None:
     assert state_of_client(model, EndpointChecks(CheckResult(), is_preliminary=True)) is None
     state = state_of_client(model, EndpointChecks(CheckResult()))

@@ -8,14 +8,17 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.events import Event
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.commands.inventory.pod_network import _with_advice_of_error, pod_network
 from ko_tui.backend.commands.inventory.why import explain_network
 from ko_tui.backend.model.finding import PASSED
 from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.network.ports.binding import NeverPlugged
 from ko_tui.backend.network.ports.subject import Port
+from ko_tui.backend.network.subnets.refusals.subject import subnet_names
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.state.outputs import explain_state
 from tests.support.changed_model import NO_NODE, Change, changed_model
@@ -76,10 +79,10 @@ def test_a_pod_that_is_deleted_lacks_nothing() -> None:
 
 
 def test_a_nic_without_the_name_of_its_subnet_has_that_of_its_network() -> None:
-    session = changed_model()
-    nic = find_endpoint(session, "default/multi@net1", "default")
-    report = pod_network(session, replace(nic, switch=""))
-    assert next(step.evidence for step in report.checks if step.key == "pod.subnet") == "attach-net"
+    model = Model(changed_model())
+    pod = model.object(Pod, "default/pending")
+    assert pod is not None
+    assert subnet_names(model, pod, "net1.default.ovn") == ["attach-net"]
 
 
 def test_when_needs_a_source_for_a_service(capsys: pytest.CaptureFixture[str]) -> None:

@@ -10,18 +10,28 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS as POD_RESOURCE
 from ko_tui.backend.commands.inventory.pod_network import pod_network
-from ko_tui.backend.commands.inventory.pod_requests import find_refusal
 from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.commands.status.connection_cache import current_traces
+from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.finding import PASSED, Severity
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.state.pod_messages import failed_attempt
+from ko_tui.backend.network.control_plane.subject import Components
+from ko_tui.backend.network.object_checks import AUDITS, TOPOLOGY
+from ko_tui.backend.network.subnets.counters import SubnetFull
+from ko_tui.backend.network.subnets.refusals.check import Refused, find_refusal
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from tests.support.causes.files import RECORD, SNAPSHOT
 from tests.support.causes.pods import PODS, RefusedPod
+from tests.support.changed_rows import ChangedCluster
+from tests.support.problem_examples import patched
 from tests.support.recordings import read_records
 
 
@@ -37,8 +47,13 @@ def test_the_controllers_error_is_traced_to_its_cause(session: Cluster, case: Re
     error = failed_attempt(record["log"], "pod", case.path)
     assert error
     pod = Pod(session.source.get(POD_RESOURCE, *case.path.split("/")))
-    cause = find_refusal(session, pod, error, partial(failed_attempt, record["log"], "subnet"))
-    assert cause is not None and case.named in cause.title
+    problem = find_refusal(
+        Model(session), PendingPod.of(pod), pod, error, partial(failed_attempt, record["log"], "subnet")
+    )
+    assert problem is not None
+    cause = finding_of(problem, "kube-system")
+    assert cause.key == case.key
+    assert case.named in cause.title
     assert "restart" not in cause.next_step.lower()
 
 
@@ -49,6 +64,23 @@ def test_a_snapshot_has_the_cause_without_the_error(session: Cluster, case: Refu
     assert next(step.key for step in report.checks if step.severity not in PASSED) == case.key
     assert case.named in report.title
     assert report.worst is Severity.CRITICAL
+
+
+def test_status_has_the_same_causes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("ko_tui.backend.network.subnets.refusals.subject.MAX_EXPLAINED", len(PODS))
+    cluster = ChangedCluster(str(SNAPSHOT))
+    cases = [case for case in PODS if case.shows_in_objects and case.key != SubnetFull.key]
+    for case in cases:
+        patched("Pod", case.path, status={"conditions": []})(cluster)
+    patched("Subnet", "orphan")(cluster)
+    with closing(cluster.session), question():
+        result = check_all(Model(cluster.session), Components, *TOPOLOGY, *AUDITS)
+    of_pods = [problem for problem in result.problems if problem.owner and problem.owner.kind == "Pod"]
+    assert {(problem.about, problem.key) for problem in of_pods} == {(case.path, case.key) for case in cases}
+    roots = {problem.about: cause.about for problem, cause in result.causes.items()}
+    assert roots["default/taken"] == "default/taken"  # of its wait
+    assert roots["default/bad-gateway"] == "askew"
+    assert roots["default/no-vpc"] == roots["default/pool-orphan"] == "orphan"
 
 
 def test_a_requested_address_is_not_shown_as_assigned(session: Cluster) -> None:
@@ -68,10 +100,10 @@ def test_pods_beyond_the_limit_are_marked_as_not_looked_up(
 
 
 def test_an_obstacle_that_the_error_does_not_confirm_is_not_blamed(session: Cluster) -> None:
-    cause = find_refusal(
-        session, Pod(session.source.get(POD_RESOURCE, "default", "taken")), "etcd is read-only", str
-    )
-    assert cause is not None and (cause.key, cause.facts) == ("pod.refused", {"error": "etcd is read-only"})
+    pod = Pod(session.source.get(POD_RESOURCE, "default", "taken"))
+    subject = PendingPod.of(pod)
+    cause = find_refusal(Model(session), subject, pod, "etcd is read-only", str)
+    assert cause == Refused(subject, "etcd is read-only")
 
 
 def test_only_a_vpc_with_dns_of_its_own_is_checked_for_dns(session: Cluster) -> None:

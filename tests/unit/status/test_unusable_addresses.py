@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
@@ -17,9 +18,11 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import PODS, Resource
 from ko_tui.backend.commands.inventory.pod_network import pod_network
-from ko_tui.backend.commands.inventory.pod_requests import find_refusal
 from ko_tui.backend.model.finding import PASSED, Finding
-from ko_tui.backend.model.names.lookup import find_destination
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.subnets.refusals.check import find_refusal
+from ko_tui.backend.network.subnets.refusals.pools import ForeignPool
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from tests.support.causes.files import SNAPSHOT
 
 
@@ -43,34 +46,38 @@ def annotate_pods(monkeypatch: pytest.MonkeyPatch, **values: str) -> None:
 
 
 def steps(session: Cluster, pod: str) -> list[Finding]:
-    return pod_network(session, find_destination(session, pod, "default")).checks
+    nic = pod_endpoints(session.source.get(PODS, *pod.split("/")))[0]
+    return pod_network(session, nic).checks
 
 
 def test_a_pod_with_the_address_of_its_gateway(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     annotate_pods(monkeypatch, ip_address="10.17.0.1")
     (cause,) = (step for step in steps(session, "priv/fills") if step.severity not in PASSED)
-    assert (cause.key, cause.facts["name"], cause.facts["subnet"]) == ("pod.range", "10.17.0.1", "priv-net")
+    assert (cause.key, cause.facts["address"], cause.facts["subnet"]) == (
+        "address.gateway",
+        "10.17.0.1",
+        "priv-net",
+    )
     assert "kube-ovn-cni" not in cause.next_step
 
 
 def test_an_address_from_a_pool_of_another_subnet(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     annotate_pods(monkeypatch, logical_switch="ovn-default")
     cause = steps(session, "priv/fills")[-1]
-    assert (cause.key, cause.facts) == (
-        "pod.pool",
-        {"name": "single", "owner": "priv-net", "subnet": "ovn-default"},
-    )
+    assert cause.key == "pod.pool"
+    assert [cause.facts[name] for name in ("name", "owner", "subnet")] == [
+        "single",
+        "priv-net",
+        "ovn-default",
+    ]
 
 
 def test_a_full_pool_of_another_subnet(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     annotate_pods(monkeypatch, logical_switch="ovn-default")
     pod = Pod(session.source.get(PODS, "default", "pool-full"))
-    cause = find_refusal(session, pod, "NoAvailableAddress", str)
-    assert cause is not None
-    assert (cause.key, cause.facts) == (
-        "pod.pool",
-        {"name": "single", "owner": "priv-net", "subnet": "ovn-default"},
-    )
+    subject = PendingPod.of(pod)
+    cause = find_refusal(Model(session), subject, pod, "NoAvailableAddress", str)
+    assert cause == ForeignPool(subject, "single", "priv-net", "ovn-default")
 
 
 @pytest.mark.parametrize(

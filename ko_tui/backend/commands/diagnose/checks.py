@@ -20,12 +20,13 @@ from ko_tui.backend.commands.diagnose import installation
 from ko_tui.backend.commands.diagnose.check_groups import CheckGroup, run_groups
 from ko_tui.backend.commands.diagnose.node_settings import NODE_CHECKERS, settings_groups
 from ko_tui.backend.commands.diagnose.pinger import PINGER, run_pingers, validate_targets
+from ko_tui.backend.commands.operations.node_checks import needs_live_cluster, stopped
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, make_finding, quiet, unread
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet, unread
 from ko_tui.backend.model.state.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.logs import node_messages
@@ -82,9 +83,9 @@ def diagnose(
         groups = settings_groups(cluster, nodes, report.checks, silent, cancel)
         report.checks += run_groups(groups, on_checks, cancel)[0]
     if cancel is not None and cancel.cancelled:
-        add([make_finding("stopped")])
+        add([stopped(tr("stopped before all checks had run"))])
     elif not cluster.live:
-        add([make_finding("saved.cluster", checks=join(", ", [*not_saved, PINGER]))])
+        add([needs_live_cluster(join(", ", [*not_saved, PINGER]))])
     else:
         node = target if scope == "node" else ""
         run_pingers(cluster, add, silent, node=node, targets=targets, probes=probes, cancel=cancel)
@@ -123,14 +124,10 @@ def find_subnet(cluster: Cluster, name: str) -> Subnet:
 def _subnet_summary(subnet: Subnet) -> Finding:
     counts = (subnet.status.v4_available_ips, subnet.status.v6_available_ips)
     free = next((count for count in counts if count is not None), "?")
-    return make_finding(
-        "subnet.addresses",
-        about=subnet.name,
-        name=subnet.name,
-        cidr=subnet.spec.cidr_block,
-        vpc=subnet.vpc,
-        free=free,
-    )
+    facts = {"name": subnet.name, "cidr": subnet.spec.cidr_block, "vpc": subnet.vpc, "free": free}
+    title = tr("Subnet {name}", **facts)
+    evidence = tr("{cidr} in {vpc}, {free} free", **facts)
+    return Finding(Severity.OK, "subnet.addresses", title, evidence, object=subnet.name, facts=facts)
 
 
 def _cluster_groups(
@@ -146,7 +143,8 @@ def _cluster_groups(
         health = with_connections(cluster, health, connections)
         checks = [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
         if connections.not_checked and not connections.is_error:
-            checks.append(make_finding("connection.skipped", why=connections.not_checked))
+            title = tr("Connections from pods")
+            checks.append(Finding(Severity.SKIPPED, "connection.skipped", title, connections.not_checked))
         return checks
 
     return [
@@ -184,7 +182,9 @@ def _most_serious_message(cluster: Cluster, node: str) -> list[Finding]:
     message = next((message for message in messages if message.weight != "info"), None)
     if message is None:
         return []
-    return [make_finding("log.errors", about=node, lines=message.count, line=message.meaning)]
+    title = tr("Most serious log message of the last hour")
+    seen = tr("{lines}x: {line}", lines=message.count, line=message.meaning)
+    return [Finding(Severity.INFO, "log.errors", title, seen, object=node, facts={"lines": message.count})]
 
 
 def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[Finding]:
@@ -195,14 +195,13 @@ def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) ->
     ]
     if cut_off and not leftovers:
         return []
-    return [
-        make_finding(
-            "interface.errors",
-            "" if leftovers else "ok",
-            about=node,
-            interfaces=abbreviate(leftovers, MAX_EXAMPLES, "; "),
-        )
-    ]
+    seen = abbreviate(leftovers, MAX_EXAMPLES, "; ")
+    facts = plain_facts({"interfaces": seen})
+    result = partial(Finding, key="interface.errors", title=tr("Open vSwitch interfaces"), object=node)
+    if not leftovers:
+        return [result(Severity.OK, evidence=tr("no errors"), facts=facts)]
+    advice = tr("Left over from deleted pods; kube-ovn-cni should have removed them.")
+    return [result(Severity.INFO, evidence=seen, next_step=advice, facts=facts)]
 
 
 def _pods_without_device(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[str]:

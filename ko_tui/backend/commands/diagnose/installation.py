@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CONTROLLER, tool_container
@@ -18,9 +19,11 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     Resource,
 )
-from ko_tui.backend.model.finding import Finding, make_finding
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.model.state.rollout_state import rollout_of
+from ko_tui.backend.network.gateways.routes import EmptyRouter
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import LogMessage, group_messages, parse_messages
 from ko_tui.ovn.ovsdb.rows import many
@@ -36,13 +39,12 @@ _ERROR_LINE = regex(r"^E\d{4} ")  # klog: severity, then month and day
 
 def check_crds(cluster: Cluster) -> list[Finding]:
     """Check that the API server has the kinds of Kube-OVN."""
+    result = partial(Finding, key="kinds.missing", title=tr("kubeovn.io CRDs"))
     try:
         installed = {crd.name for crd in cluster.source.list(CRDS).items}
     except ForbiddenError as error:
         return [
-            make_finding(
-                "kinds.missing", "skipped", why=tr("listing kinds is not allowed"), advice=error.next_step
-            )
+            result(Severity.SKIPPED, evidence=tr("listing kinds is not allowed"), next_step=error.next_step)
         ]
     missing = [
         kind.resource.plural
@@ -50,9 +52,13 @@ def check_crds(cluster: Cluster) -> list[Finding]:
         if f"{kind.resource.plural}.{kind.resource.group}" not in installed
     ]
     if missing_core := [name for name in missing if name in _CORE_CRDS]:
-        return [make_finding("kinds.missing", missing=", ".join(missing_core))]
-    case = "older" if missing else "ok"
-    return [make_finding("kinds.missing", case, missing=", ".join(missing), number=len(KUBE_OVN_KINDS))]
+        names = ", ".join(missing_core)
+        evidence = tr("missing: {missing}", missing=names)
+        advice = tr("Install the CRDs.")
+        return [result(Severity.WARNING, evidence=evidence, next_step=advice, facts={"missing": names})]
+    facts = {"missing": ", ".join(missing), "number": len(KUBE_OVN_KINDS)}
+    evidence = tr("not in this release: {missing}" if missing else "all {number} present", **facts)
+    return [result(Severity.OK, evidence=evidence, facts=facts)]
 
 
 def check_accounts(cluster: Cluster) -> list[Finding]:
@@ -67,43 +73,53 @@ def check_accounts(cluster: Cluster) -> list[Finding]:
 
 
 def _check_exists(cluster: Cluster, resource: Resource, namespace: str, name: str) -> Finding:
+    facts = {"plural": resource.plural, "name": name}
+    result = partial(Finding, key="account.missing", title=f"{resource.plural} {name}", facts=facts)
     try:
         cluster.source.get(resource, namespace, name)
     except NotFoundError:
-        case = "kube-dns" if name == "kube-dns" else ""
-        return make_finding("account.missing", case, plural=resource.plural, name=name)
+        if name == "kube-dns":
+            advice = tr("The DNS Service may have another name (coredns).")
+            return result(Severity.INFO, evidence=tr("missing"), next_step=advice)
+        advice = tr("Kube-OVN's pods cannot run without it.")
+        return result(Severity.WARNING, evidence=tr("missing"), next_step=advice)
     except ForbiddenError as error:
-        return make_finding("account.missing", "skipped", plural=resource.plural, name=name, why=error.what)
-    return make_finding("account.missing", "ok", plural=resource.plural, name=name)
+        return result(Severity.SKIPPED, evidence=error.what)
+    return result(Severity.OK, evidence=tr("present"))
 
 
 def check_system_workloads(cluster: Cluster) -> list[Finding]:
     """Check CoreDNS and kube-proxy. WITHOUT_KUBE_PROXY=true skips the second, as it does in kubectl ko."""
-    coredns = _check_workload(cluster, "coredns", (DEPLOYMENTS, DAEMONSETS))
-    if os.environ.get("WITHOUT_KUBE_PROXY") == "true":
-        why = tr("WITHOUT_KUBE_PROXY is set")
-        return [coredns, make_finding("workload.available", "skipped", name="kube-proxy", why=why)]
-    return [coredns, _check_workload(cluster, "kube-proxy", (DAEMONSETS,))]
+    no_dns = tr("no Deployment or DaemonSet of this name, so its replicas are not checked")
+    no_proxy = tr("no DaemonSet of this name: Services are served by another program, or by Kube-OVN alone")
+    dns = _check_workload(cluster, "coredns", (DEPLOYMENTS, DAEMONSETS))
+    proxy = _check_workload(cluster, "kube-proxy", (DAEMONSETS,))
+    return [
+        dns or Finding(Severity.SKIPPED, "absent.coredns", "coredns", no_dns),
+        proxy or Finding(Severity.OK, "absent.kube-proxy", "kube-proxy", no_proxy),
+    ]
 
 
-def _check_workload(cluster: Cluster, name: str, resources: Sequence[Resource]) -> Finding:
-    """Check the workload ``name``, of the first of ``resources`` that has one."""
+def _check_workload(cluster: Cluster, name: str, resources: Sequence[Resource]) -> Finding | None:
+    """Check the workload ``name``, of the first of ``resources`` that has one. Return None if none has."""
+    result = partial(Finding, key="workload.available", title=name, facts={"name": name})
+    if name == "kube-proxy" and os.environ.get("WITHOUT_KUBE_PROXY") == "true":
+        return result(Severity.SKIPPED, evidence=tr("WITHOUT_KUBE_PROXY is set"))
     for resource in resources:
         try:
             rollout = rollout_of(cluster.source.get(resource, SYSTEM_NAMESPACE, name), resource)
         except NotFoundError:
             continue
         except ForbiddenError as error:
-            return make_finding("workload.available", "skipped", name=name, why=error.what)
-        return make_finding(
-            "workload.available",
-            "ok" if rollout.available >= max(rollout.desired, 1) else "",
-            name=name,
-            available=rollout.available,
-            wanted=rollout.desired,
-            namespace=SYSTEM_NAMESPACE,
-        )
-    return make_finding(f"absent.{name}")
+            return result(Severity.SKIPPED, evidence=error.what)
+        counts = {"available": rollout.available, "wanted": rollout.desired}
+        facts = {"name": name, **counts, "namespace": SYSTEM_NAMESPACE}
+        evidence = tr("{available} of {wanted} available", **counts)
+        if rollout.available >= max(rollout.desired, 1):
+            return result(Severity.OK, evidence=evidence, facts=facts)
+        advice = tr("kubectl -n {namespace} get pods -o wide | grep {name}", **facts)
+        return result(Severity.WARNING, evidence=evidence, next_step=advice, facts=facts)
+    return None
 
 
 def check_default_vpc(cluster: Cluster) -> list[Finding]:
@@ -115,25 +131,36 @@ def check_default_vpc(cluster: Cluster) -> list[Finding]:
         policies = len(many(router["policies"]))
         routes = len(many(router["static_routes"]))
         if policies and routes:  # otherwise the status has a finding
-            checks.append(
-                make_finding("router.policies", name=flags.cluster_router, policies=policies, routes=routes)
-            )
+            facts = {"name": flags.cluster_router, "policies": policies, "routes": routes}
+            title = tr("Router {name}", **facts)
+            evidence = tr("{policies} policies, {routes} routes", **facts)
+            checks.append(Finding(Severity.OK, EmptyRouter.key, title, evidence, facts=facts))
     for switch in cluster.rows(
         "nb", "Logical_Switch", ("name", "load_balancer"), record=flags.default_ls
     ).value:
-        load_balancers = len(many(switch["load_balancer"]))
-        without = "off" if flags.enable_lb is False else ""
-        case = "ok" if load_balancers else without
-        checks.append(
-            make_finding("switch.load_balancers", case, name=flags.default_ls, number=load_balancers)
-        )
+        checks.append(_load_balancers(flags, len(many(switch["load_balancer"]))))
     address_sets = cluster.rows("nb", "Address_Set", ("name",)).value
     acls = cluster.rows("nb", "ACL", ("priority",)).value
-    return [*checks, make_finding("northbound.rows", sets=len(address_sets), acls=len(acls))]
+    facts = {"sets": len(address_sets), "acls": len(acls)}
+    counts = tr("{sets} address sets, {acls} ACLs", **facts)
+    return [*checks, Finding(Severity.OK, "northbound.rows", tr("Northbound database"), counts, facts=facts)]
+
+
+def _load_balancers(flags: ControllerFlags, number: int) -> Finding:
+    facts = {"name": flags.default_ls, "number": number}
+    result = partial(Finding, key="switch.load_balancers", title=tr("Switch {name}", **facts), facts=facts)
+    evidence = tr("{number} load balancers", number=number)
+    if number:
+        return result(Severity.OK, evidence=evidence)
+    if flags.enable_lb is False:
+        return result(Severity.OK, evidence=tr("no load balancers (--enable-lb=false)"))
+    advice = tr("Services have no effect on this subnet unless kube-proxy serves them.")
+    return result(Severity.INFO, evidence=evidence, next_step=advice)
 
 
 def check_controller_log(cluster: Cluster) -> list[Finding]:
     """Count the errors in the last 200 log lines of each ready kube-ovn-controller, or explain those that last."""
+    result = partial(Finding, key="controller.log", title=tr("Log of kube-ovn-controller"))
     checks = []
     for pod in map(Pod, cluster.app_pods(CONTROLLER)):
         if not pod.is_ready:
@@ -145,18 +172,21 @@ def check_controller_log(cluster: Cluster) -> list[Finding]:
         ]:
             checks += [_lasting_message(pod, message) for message in lasting]
         elif errors:
-            checks.append(make_finding("controller.log", about=pod.name, errors=len(errors), line=errors[-1]))
+            facts = {"errors": len(errors), "line": errors[-1]}
+            evidence = tr("{errors} recent errors; latest: {line}", **facts)
+            checks.append(result(Severity.INFO, evidence=evidence, object=pod.name, facts=facts))
         else:
-            checks.append(make_finding("controller.log", "ok", about=pod.name))
+            checks.append(result(Severity.OK, evidence=tr("no recent errors"), object=pod.name))
     return checks
 
 
 def _lasting_message(pod: Pod, message: LogMessage) -> Finding:
-    return make_finding(
+    return Finding(
+        Severity.WARNING,
         "controller.lasting",
-        about=pod.name,
-        message=message.key,
-        minutes=message.lasting_minutes,
-        means=message.meaning,
-        step=message.next_step,
+        tr("kube-ovn-controller has repeated a message for {minutes} min", minutes=message.lasting_minutes),
+        message.meaning,
+        next_step=message.next_step,
+        object=pod.name,
+        facts={"message": message.key, "minutes": message.lasting_minutes},
     )

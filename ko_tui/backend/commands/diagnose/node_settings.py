@@ -11,8 +11,9 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.diagnose.check_groups import CheckGroup
 from ko_tui.backend.commands.operations import env_check, tuning
 from ko_tui.backend.commands.operations.node_checks import NodeChecker
-from ko_tui.backend.model.finding import Finding, Severity, make_finding
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.i18n import tr
 
 NODE_CHECKERS: dict[str, NodeChecker] = {
     "env-check": env_check.check_node,
@@ -33,7 +34,7 @@ def settings_groups(
     such a problem is not reported again.
     """
     if cluster.options.mode == "strict":
-        return [_fixed_group(make_finding("settings.left_out", "strict"))]
+        return [_left_out(tr("not checked in strict mode"), tr("Start ko-tui without --read-only-strict."))]
     reported = _problems(earlier)
     suspects = {name for _, name in reported}
     limit = NodeLimit(cluster)
@@ -49,7 +50,9 @@ def settings_groups(
         for name, checker in NODE_CHECKERS.items()
     ]
     if left := len(limit.left_out):
-        groups.append(_fixed_group(make_finding("settings.left_out", left=left, total=len(nodes))))
+        evidence = tr("not checked on {left:,} of {total:,} nodes", left=left, total=len(nodes))
+        advice = tr("To check every node, run ko-tui env-check and ko-tui tuning check.")
+        groups.append(_left_out(evidence, advice, left=left, total=len(nodes)))
     return groups
 
 
@@ -63,5 +66,7 @@ def _problems(findings: Sequence[Finding]) -> set[tuple[str, str]]:
     }
 
 
-def _fixed_group(finding: Finding) -> CheckGroup:
-    return CheckGroup(finding.title, lambda: [finding])
+def _left_out(evidence: str, advice: str, **facts: int) -> CheckGroup:
+    title = tr("Node settings")
+    finding = Finding(Severity.SKIPPED, "settings.left_out", title, evidence, next_step=advice, facts=facts)
+    return CheckGroup(title, lambda: [finding])

@@ -5,12 +5,14 @@ Each pinger connects to the other nodes, their pods, DNS and any given targets (
 
 from __future__ import annotations
 
+from functools import partial
+
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, ProgramStartError
-from ko_tui.backend.model.finding import Finding, OnFindings, Severity, make_finding, unread
+from ko_tui.backend.model.finding import Finding, OnFindings, Severity, unread
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import is_plain_address
@@ -37,7 +39,7 @@ def run_pingers(
 ) -> None:
     """Run the pinger on ``node``, or on every node that is not ``silent``, and pass its checks to ``on_checks``."""
     if not probes or cluster.options.mode == "strict":
-        on_checks([make_finding("pinger.run", "skipped")])
+        on_checks([_outcome(Severity.SKIPPED, "", N_("no packets are sent in this mode"))])
         return
     pods = [pod for pod in map(Pod, cluster.app_pods(PINGER)) if node in ("", pod.node)]
     on_checks(_missing_pingers(pods, node))
@@ -63,11 +65,15 @@ def run_pingers(
         on_checks([_error_check(pod, outcome)] if isinstance(outcome, KoError) else outcome)
 
 
+def _outcome(severity: Severity, node: str, evidence: str, **facts: object) -> Finding:
+    return Finding(severity, "pinger.run", tr("Pinger"), tr(evidence, **facts), object=node, facts=facts)
+
+
 def _missing_pingers(pods: list[Pod], node: str) -> list[Finding]:
     if not pods:
-        return [make_finding("pinger.run", "absent", about=node)]
+        return [_outcome(Severity.INFO, node, N_("no kube-ovn-pinger runs here"))]
     return [
-        make_finding("pinger.run", "unready", about=pod.node, pod=pod.name)
+        _outcome(Severity.INFO, pod.node, N_("{pod} is not ready"), pod=pod.name)
         for pod in pods
         if not pod.is_ready
     ]
@@ -75,7 +81,9 @@ def _missing_pingers(pods: list[Pod], node: str) -> list[Finding]:
 
 def _error_check(pod: Pod, error: KoError) -> Finding:
     if isinstance(error, ProgramStartError):
-        return make_finding("pinger.run", "no_program", about=pod.node)
+        return _outcome(
+            Severity.UNKNOWN, pod.node, N_("this pod's image has no pinger at /kube-ovn/kube-ovn-pinger")
+        )
     return unread(tr("Pinger"), error.what, about=pod.node)
 
 
@@ -98,11 +106,14 @@ def parse_pinger_output(text: str, exit_code: int | None, node: str) -> list[Fin
     """Return a check for each connection that the pinger of a node reports."""
     checks = _connection_checks(text, node)
     if exit_code not in (0, None) and all(check.severity is Severity.OK for check in checks):
-        checks.append(make_finding("pinger.run", about=node, status=exit_code))
-    return checks or [make_finding("pinger.run", "unknown", about=node)]
+        checks.append(
+            _outcome(Severity.WARNING, node, N_("it exited with status {status}"), status=exit_code)
+        )
+    return checks or [_outcome(Severity.UNKNOWN, node, N_("unexpected output"))]
 
 
 def _connection_checks(text: str, node: str) -> list[Finding]:
+    result = partial(Finding, key="pinger.reached", title=tr("Pinger"), object=node)
     checks: list[Finding] = []
     error = ""  # the message of the previous line, if that was an error
     for line in text.splitlines():
@@ -114,7 +125,7 @@ def _connection_checks(text: str, node: str) -> list[Finding]:
             message = f"{message}: {error}"
         error = message if line.startswith("E") else ""
         if error or _FAILURE.search(lowercase):
-            checks.append(make_finding("pinger.reached", about=node, line=message))
+            checks.append(result(Severity.WARNING, evidence=message, facts={"line": message}))
         elif _SUCCESS.search(lowercase):
-            checks.append(make_finding("pinger.reached", "ok", about=node, line=message))
+            checks.append(result(Severity.OK, evidence=message, facts={"line": message}))
     return checks

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.nodes import Node
@@ -18,7 +20,7 @@ from ko_tui.backend.commands.diagnose.pinger import PINGER
 from ko_tui.backend.commands.operations.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.commands.operations.temporary.manifests import RUN_LABEL
 from ko_tui.backend.commands.operations.temporary.run import TemporaryObjects, require_write_access
-from ko_tui.backend.model.finding import Finding, OnFindings, OnText, Report, make_finding, quiet
+from ko_tui.backend.model.finding import Finding, OnFindings, OnText, Report, Severity, plain_facts, quiet
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
@@ -144,9 +146,7 @@ def diagnose_with_probes(
             left = "; ".join(objects.left)
             on_text(tr("left in the cluster: {left}; ko-tui --allow-write cleanup removes it", left=left))
         raise
-    removal = [make_finding("probe.removed", left=left) for left in objects.left] or [
-        make_finding("probe.removed", "ok")
-    ]
+    removal = _removal_checks(objects.left)
     on_checks(removal)
     return Report(report.title, [*targets.checks, *report.checks, *removal])
 
@@ -171,7 +171,7 @@ def create_targets(
         if cancel.cancelled:
             raise
         problem = join(": ", (tr(error.title), error.what))
-        targets.checks.append(make_finding("probe.created", problem=problem, advice=error.next_step))
+        targets.checks.append(replace(_creation_check(Severity.WARNING, problem), next_step=error.next_step))
     return targets
 
 
@@ -179,10 +179,12 @@ def _add_node_ports(targets: ProbeTargets, service: Service, node_ips: Sequence[
     port = service.ports[0].node_port if service.ports else 0
     tried = node_ips[:MAX_TARGET_NODES]
     targets.addresses += [f"tcp-{ip}-{port}" for ip in tried]
-    case = "ok" if len(tried) == len(node_ips) else "some"
-    targets.checks.append(
-        make_finding("probe.created", case, port=port, tried=len(tried), nodes=len(node_ips))
-    )
+    facts = {"port": port, "tried": len(tried), "nodes": len(node_ips)}
+    if len(tried) == len(node_ips):
+        targets.checks.append(_creation_check(Severity.OK, tr("port {port} on every node", **facts), **facts))
+    else:
+        evidence = tr("port {port} on every node; only {tried} of {nodes} nodes are tested", **facts)
+        targets.checks.append(_creation_check(Severity.INFO, evidence, **facts))
 
 
 def _wait_for_servers(
@@ -192,7 +194,10 @@ def _wait_for_servers(
     try:
         on_text(str(Waiter(cluster, READY_SECONDS, cancel, on_text).rollout(DAEMONSETS, daemonset)))
     except RolloutStuckError as error:
-        return [make_finding("probe.server", "rollout", about=plan.argument, problem=error.what)]
+        advice = tr(
+            "Check that the pods get an address in the subnet. See the events and log of kube-ovn-cni."
+        )
+        return [_server_check(Severity.WARNING, plan.argument, error.what, advice)]
     return []
 
 
@@ -200,23 +205,23 @@ def _add_servers(targets: ProbeTargets, plan: ProbePlan, pods: Sequence[Pod]) ->
     if (
         not pods
     ):  # a rollout also succeeds if a quota, Pod Security or the node selection allows no pod at all
+        evidence = tr("The DaemonSet has no pods.")
+        advice = tr("Check why: kubectl get events -n {namespace}", namespace=plan.namespace)
         targets.checks.append(
-            make_finding("probe.server", "no_pod", about=plan.argument, namespace=plan.namespace)
+            _server_check(Severity.WARNING, plan.argument, evidence, advice, namespace=plan.namespace)
         )
     tried = 0
     for pod in pods:
         if not pod.is_ready or not pod.ips:
-            targets.checks.append(make_finding("probe.server", about=pod.node))
+            targets.checks.append(_server_check(Severity.WARNING, pod.node, tr("is not ready")))
             continue
         tried += 1
         if tried > MAX_TARGET_NODES:
-            targets.checks.append(
-                make_finding("probe.server", "skipped", about=pod.node, most=MAX_TARGET_NODES)
-            )
+            evidence = tr("not tested: the limit is {most} nodes", most=MAX_TARGET_NODES)
+            targets.checks.append(_server_check(Severity.SKIPPED, pod.node, evidence, most=MAX_TARGET_NODES))
             continue
-        targets.checks.append(
-            make_finding("probe.server", "ok", about=pod.node, addresses=", ".join(pod.ips))
-        )
+        evidence = tr("listening on {addresses}", addresses=pod.ips)
+        targets.checks.append(_server_check(Severity.OK, pod.node, evidence, addresses=", ".join(pod.ips)))
         for ip in pod.ips[:2]:
             targets.addresses += [f"tcp-{ip}-{TCP_PORT}", f"udp-{ip}-{UDP_PORT}"]
 
@@ -235,3 +240,22 @@ def probe_manifests(objects: TemporaryObjects, plan: ProbePlan) -> list[JsonObje
         args=["--enable-verbose-conn-check=true", *ports, *plan.options],
         tcp=TCP_PORT,
     )
+
+
+def _creation_check(severity: Severity, evidence: str, **facts: object) -> Finding:
+    return Finding(severity, "probe.created", tr("Test objects"), evidence, facts=facts)
+
+
+def _server_check(severity: Severity, name: str, evidence: str, advice: str = "", **facts: object) -> Finding:
+    return Finding(severity, "probe.server", tr("Test server"), evidence, "", advice, name, facts)
+
+
+def _removal_checks(left: Sequence[str]) -> list[Finding]:
+    result = partial(Finding, key="probe.removed", title=tr("Test objects"))
+    if not left:
+        return [result(Severity.OK, evidence=tr("all created objects were removed"))]
+    advice = tr("To remove it, run ko-tui --allow-write cleanup.")
+    return [
+        result(Severity.WARNING, evidence=item, next_step=advice, facts=plain_facts({"left": item}))
+        for item in left
+    ]

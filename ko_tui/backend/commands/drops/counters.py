@@ -22,7 +22,7 @@ from ko_tui.backend.commands.drops.node_counters import (
     read_node,
 )
 from ko_tui.backend.commands.drops.rules import ROUTINE_REASONS, RuleResolver
-from ko_tui.backend.model.finding import Finding, Severity, make_finding
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of, join_first
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import device_problem
@@ -154,9 +154,10 @@ class DropReport(Struct, frozen=True):
         ]
         if self.left_out:
             names = join_first(self.left_out, ", ")
-            findings.append(
-                make_finding("drops.left_out", left=len(self.left_out), names=names, nodes=self.left_out)
-            )
+            facts = {"left": len(self.left_out), "nodes": self.left_out}
+            title = tr("Nodes not read this time ({left:,}): {names}", names=names, **facts)
+            advice = tr("To read others: ko-tui drops --node NAME, or --all-nodes")
+            findings.append(Finding(Severity.UNKNOWN, "drops.left_out", title, next_step=advice, facts=facts))
         if self.rules_error:
             title = tr("Rules and objects are not shown: {why}", why=self.rules_error)
             findings.append(Finding(Severity.UNKNOWN, "drops.rules_unread", title))

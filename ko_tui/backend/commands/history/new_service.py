@@ -7,6 +7,7 @@ from datetime import datetime
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import SERVICES
+from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.i18n import join, tr
@@ -26,7 +27,7 @@ def service_creation(cluster: Cluster, service: Endpoint) -> ObjectChange | None
 
 def describe_unwritten(cluster: Cluster, plan: TracePlan) -> str:
     """Return which rows of the Service are missing now, and what to check; "" if none is. Raises ClusterError."""
-    difference = trace_whole_path(cluster, None, plan).diagnosis.find({"drift.service"})
+    difference = trace_whole_path(cluster, None, plan).diagnosis.find({ServiceRows.key})
     if difference is None:
         return ""
     return join(" ", (difference.title, tr("Check that kube-ovn-controller is running.")))

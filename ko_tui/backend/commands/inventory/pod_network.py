@@ -8,21 +8,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, logical_port
+from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, logical_port, nics_of_pod
 from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, why_not_running
 from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.access.objects import DEFAULT_PROVIDER
-from ko_tui.backend.access.source import NAMESPACES, NODES, PODS, SUBNETS, NotFoundError
-from ko_tui.backend.commands.inventory.pod_requests import find_refusal, unusable_addresses
+from ko_tui.backend.access.source import NODES, PODS, NotFoundError
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -30,28 +28,33 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.finding import Finding, Report, Severity, make_finding
-from ko_tui.backend.model.findings import in_brief, is_of_problem, pod_finding
+from ko_tui.backend.model.finding import Finding, Report, Severity, plain_facts
+from ko_tui.backend.model.findings import PodFinding, finding_of, in_brief, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import bridge
 from ko_tui.backend.model.pods import INSIDE_PODS
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.pod_events import last_kubelet_event, waits_for_kubelet
 from ko_tui.backend.model.state.pod_messages import ComponentMessages, log_tail
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.network.ports.binding import Misplaced, Unbound, Unplugged
+from ko_tui.backend.network.ports.binding import Misplaced, NotStarted, StartFailed, Unbound, Unplugged
 from ko_tui.backend.network.ports.interface import InterfaceDown, InterfaceLost, NotUp
-from ko_tui.backend.network.ports.rows import Disabled, Missing
+from ko_tui.backend.network.ports.rows import Disabled, Missing, NotHandled, NotInNorthbound
 from ko_tui.backend.network.ports.subject import Nic
-from ko_tui.catalog import has_text
+from ko_tui.backend.network.subnets.addresses import unusable_addresses
+from ko_tui.backend.network.subnets.counters import SubnetFull
+from ko_tui.backend.network.subnets.refusals.check import find_refusal
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod, subnet_names
+from ko_tui.backend.network.subnets.refusals.subnets import NoSubnet, UnusableSubnet, lacking_subnet
 from ko_tui.errors import KoError
-from ko_tui.i18n import english, join, tr
+from ko_tui.i18n import N_, english, join, tr
 from ko_tui.ovn.explain.logs import kube_ovn_message, parse_line
 
 IPS = IP.resource
-_REFUSABLE_STEPS = ("port.missing", "pod.written")
-_BLAMED_SUBNET_FACTS = {"pod.parent": "subnet", "subnet.full": "name"}  # by the key of a cause
+_REFUSABLE_STEPS = (Missing.key, "pod.written")
+_BLAMED_SUBNET_FACTS = {UnusableSubnet.key: "subnet", SubnetFull.key: "name"}  # by the key of a cause
 _CUT_OFF = (Missing, Disabled, Unbound, Misplaced, InterfaceDown, InterfaceLost, NotUp)
 _StepReader = Callable[[], list[Finding]]
 
@@ -65,7 +68,8 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
     """
     pod = Pod(cluster.source.get(PODS, nic.namespace, nic.name))
     if why := _why_not_in_ovn(nic):
-        return Report(nic.key, [make_finding("pod.outside", name=nic.key, why=why)])
+        title = tr("{name} has no port in OVN", name=nic.key)
+        return Report(nic.key, [Finding(Severity.INFO, "pod.outside", title, why, facts={"name": nic.key})])
     done: dict[Finding, Finding] = {}  # by the step without its facts: some are the same for every NIC
     messages = {component: ComponentMessages(cluster, component, pod) for component in (CONTROLLER, CNI)}
     try:
@@ -89,7 +93,7 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
 
 def _rated_for_pod(cause: Finding) -> Finding:
     """Return why a pod has no network as critical, even if it is only a warning for the cluster."""
-    if cause.key == "pod.not_started":  # not a network fault
+    if cause.key == NotStarted.key:  # not a network fault
         return cause
     return replace(cause, severity=Severity.CRITICAL) if cause.severity is Severity.WARNING else cause
 
@@ -99,7 +103,7 @@ def _without_blamed_subnet(done: Iterable[Finding], cause: Finding) -> list[Find
     fact = _BLAMED_SUBNET_FACTS.get(cause.key)
     blamed = _names(cause.facts[fact]) if fact else set()
     return [
-        step for step in done if step.key != "pod.subnet" or blamed.isdisjoint(_names(step.facts["name"]))
+        step for step in done if step.key != NoSubnet.key or blamed.isdisjoint(_names(step.facts["name"]))
     ]
 
 
@@ -124,11 +128,15 @@ def _with_port(pod: Pod, nic: Endpoint) -> Endpoint:
     return replace(nic, lsp=logical_port(next(vms, nic.name), nic.namespace, nic.provider))
 
 
+def passed_step(key: str, title: str, evidence: str, **facts: str) -> Finding:
+    """Return a step that is done."""
+    return Finding(Severity.OK, key, title, evidence, facts=facts)
+
+
 def brief_step(step: Finding) -> Finding:
-    """Return a missing step in the few words of a row, if it has such a form."""
-    if not is_of_problem(step) and has_text(f"checks.{step.key}.brief.title"):
-        return make_finding(step.key, "brief", **step.facts)
-    return in_brief(step)
+    """Return a missing step in the few words of a row. There, one that is not about the network is a note."""
+    is_note = step.key in ("pod.node", NotStarted.key)
+    return in_brief(replace(step, severity=Severity.INFO) if is_note else step)
 
 
 def headline(nic: Endpoint, verdict: str, cause: Finding) -> str:
@@ -155,7 +163,8 @@ def _unreadable_step(pod: Pod, error: KoError) -> Finding:
     A running pod keeps its network while the databases, or the container of Open vSwitch, cannot be read.
     """
     is_cause = isinstance(error, OvsNotReadyError) and not pod.ip
-    return make_finding("pod.part", "" if is_cause else "unknown", why=error.what, advice=error.next_step)
+    severity = Severity.CRITICAL if is_cause else Severity.UNKNOWN
+    return Finding(severity, "pod.part", error.what, next_step=error.next_step)
 
 
 def _steps(
@@ -172,42 +181,52 @@ def _steps(
 def _step_readers(cluster: Cluster, pod: Pod, nics: Sequence[Endpoint]) -> Iterator[tuple[str, _StepReader]]:
     yield "", lambda: [_scheduling_step(cluster, pod, nics[0])]
     for nic in nics:
-        yield CONTROLLER, partial(_as_list, _subnet_step, cluster, nic)
+        yield CONTROLLER, partial(_subnet_steps, cluster, pod, nic)
         yield CONTROLLER, partial(_port_steps, cluster, pod, nic)
         yield CONTROLLER, partial(_written_steps, cluster, pod, nic)
-        yield "", partial(_address_steps, cluster, pod, nic)
+        yield "", partial(_address_steps, cluster, nic)
     for nic in nics:
         yield CNI, partial(_connection_steps, cluster, nic)
-    yield (
-        CNI,
-        lambda: [make_finding("pod.started", "ok" if pod.ip else "", node=nics[0].node, address=pod.ip)],
-    )
+    yield CNI, lambda: [_started_step(pod)]
 
 
-def _as_list(read: Callable[[Cluster, Endpoint], Finding], cluster: Cluster, nic: Endpoint) -> list[Finding]:
-    return [read(cluster, nic)]
+def _started_step(pod: Pod) -> Finding:
+    facts = {"node": pod.node, "address": pod.ip}
+    if pod.ip:
+        return passed_step("pod.started", tr("Pod IP"), pod.ip, **facts)
+    title = tr("The kubelet on {node} reports no address for the pod", **facts)
+    effect = tr("Its containers do not start.")
+    advice = tr("If the error of kube-ovn-cni persists, recreate the pod.")
+    return Finding(Severity.CRITICAL, "pod.started", title, "", effect, advice, facts=facts)
 
 
-def _subnets(cluster: Cluster) -> list[Subnet]:
-    return [Subnet(item) for item in cluster.objects(SUBNETS)]
-
-
-def _address_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
-    return list(unusable_addresses(cluster, pod, nic.provider, _subnets(cluster)))
+def _address_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
+    model = current_model(cluster)
+    return [finding_of(problem, model.namespace) for problem in unusable_addresses(model, nic)]
 
 
 def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
     if not nic.node:
         scheduled = pod.condition("PodScheduled")
-        return make_finding(
-            "pod.node", name=nic.name, namespace=nic.namespace, why=scheduled.message if scheduled else ""
-        )
+        why = scheduled.message if scheduled else ""
+        facts = {"name": nic.name, "namespace": nic.namespace, "why": why}
+        title = tr("{name} is not scheduled to a node", **facts)
+        advice = tr("Its events may show more: kubectl describe pod -n {namespace} {name}", **facts)
+        brief = tr("not scheduled to a node")
+        return PodFinding(Severity.CRITICAL, "pod.node", title, why, "", advice, facts=facts, brief=brief)
     try:
         node = Node(cluster.source.get(NODES, "", nic.node))
     except NotFoundError:
-        return make_finding("pod.missing_node", node=nic.node)
+        return Finding(
+            Severity.CRITICAL,
+            "pod.missing_node",
+            tr("Node {node} does not exist", node=nic.node),
+            tr("the pod specifies it in spec.nodeName"),
+            next_step=tr("Recreate the pod on an existing node. To list the nodes: kubectl get nodes"),
+            facts={"node": nic.node},
+        )
     if node.is_ready or pod.ip:  # a pod that runs keeps its network without the kubelet
-        return make_finding("pod.node", "ok", node=nic.node)
+        return passed_step("pod.node", tr("Node"), nic.node, node=nic.node)
     ready = node.condition("Ready")
     return pod_finding(
         NotReady(NodeSubject.named(nic.node), ready.message if ready else ""), cluster.namespace
@@ -224,34 +243,39 @@ def _annotations(pod: Pod, nic: Endpoint) -> dict[str, str]:
 
 def _port_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
     ports = cluster.rows("nb", "Logical_Switch_Port", ("name", "enabled"), where=(f'name="{nic.lsp}"',)).value
-    missing = "" if any(_annotations(pod, nic).values()) else "unhandled"
-    return [make_finding("port.missing", "ok" if ports else missing, name=nic.key, seen=nic.lsp)]
+    if ports:
+        return [passed_step(Missing.key, tr("Logical switch port"), nic.lsp, name=nic.key, seen=nic.lsp)]
+    variant = NotInNorthbound if any(_annotations(pod, nic).values()) else NotHandled
+    return [pod_finding(variant(Nic.of(nic)), cluster.namespace)]
 
 
 def _written_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
     ip_objects = cluster.source.list(IPS, field_selector=f"metadata.name={nic.lsp}").items
     written = {f"ips.kubeovn.io/{nic.lsp}": ip_objects, **_annotations(pod, nic)}
-    return [_written_step(cluster, nic, name, exists=bool(value)) for name, value in written.items()]
+    titles = (tr("IP object"), tr("Address allocated"), tr("Routes added"))
+    steps = []
+    for title, (name, value) in zip(titles, written.items(), strict=True):
+        facts = {"name": name, "pod": nic.key, "namespace": cluster.namespace}
+        steps.append(passed_step("pod.written", title, name, **facts) if value else _unwritten_step(facts))
+    return steps
 
 
-def _written_step(cluster: Cluster, nic: Endpoint, name: str, *, exists: bool) -> Finding:
-    annotation = name.partition(".kubernetes.io/")[2]
-    cases = ("ok", annotation) if exists else ()
-    return make_finding("pod.written", *cases, name=name, pod=nic.key, namespace=cluster.namespace)
+def _unwritten_step(facts: dict[str, str]) -> Finding:
+    title = tr("kube-ovn-controller has not written {name}", **facts)
+    effect = tr("kube-ovn-cni is waiting for it.")
+    advice = N_(
+        "If its log shows no reason, restart it: kubectl rollout restart -n {namespace} deployment kube-ovn-controller"
+    )
+    return Finding(Severity.CRITICAL, "pod.written", title, "", effect, tr(advice, **facts), facts=facts)
 
 
-def _subnet_step(cluster: Cluster, nic: Endpoint) -> Finding:
-    """Return the step that checks that a NIC has a subnet to get its address from."""
-    subnets = _subnets(cluster)
+def _subnet_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
+    model = current_model(cluster)
+    if problem := lacking_subnet(model, PendingPod.of(pod), pod, nic.provider):
+        return [finding_of(problem, model.namespace)]
+    names = ",".join(subnet_names(model, pod, nic.provider))
     annotation = f"{nic.provider}.kubernetes.io/logical_switch"
-    names = nic.switch or cluster.source.get(NAMESPACES, "", nic.namespace).annotations.get(annotation, "")
-    if names:
-        exists = any(subnet.name in names.split(",") for subnet in subnets)
-        return make_finding("pod.subnet", "ok" if exists else "missing", name=names, annotation=annotation)
-    own = [subnet.name for subnet in subnets if subnet.provider == nic.provider != DEFAULT_PROVIDER]
-    if own:
-        return make_finding("pod.subnet", "ok", name=", ".join(own))
-    return make_finding("pod.subnet", namespace=nic.namespace)
+    return [passed_step(NoSubnet.key, tr("Subnet"), names, name=names, annotation=annotation)]
 
 
 def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
@@ -268,8 +292,12 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
         if error.cause is not None and error.source != INSIDE_PODS:
             raise error.cause
     interface = bridge(model, nic.node).by_port.get(nic.lsp) if model.may_query(nic.node) else None
-    steps = [make_finding("pod.interface", name=interface.name)] if interface else []
-    return [*steps, make_finding("pod.binding", port=nic.lsp, node=nic.node)]
+    steps = (
+        [passed_step("pod.interface", tr("Interface"), interface.name, name=interface.name)]
+        if interface
+        else []
+    )
+    return [*steps, passed_step("pod.binding", tr("Port binding"), nic.node, port=nic.lsp, node=nic.node)]
 
 
 def _failed_step(model: Model, nic: Endpoint, problem: Problem) -> Finding:
@@ -296,15 +324,14 @@ def _explained(
 ) -> list[Finding]:
     """Return a missing step or its cause, then whether its component runs, and what that last reported."""
     if component == CNI and (event := waits_for_kubelet(cluster, pod)) is not None:
-        facts = {
-            "reason": event.reason,
-            "message": event.message,
-            "namespace": pod.namespace,
-            "name": pod.name,
-        }
-        return [make_finding("pod.not_started", **facts)]
+        nic = Nic.of(nics_of_pod(pod)[0])
+        problem = StartFailed(nic, event.reason, event.message, pod.namespace, pod.name)
+        return [replace(pod_finding(problem, cluster.namespace), severity=Severity.WARNING)]
     if step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
-        step = find_refusal(cluster, pod, messages.failure, messages.subnet_failure) or step
+        model = current_model(cluster)
+        with suppress(UnreadError):  # the step is missing, whatever its cause
+            refusal = find_refusal(model, PendingPod.of(pod), pod, messages.failure, messages.subnet_failure)
+            step = finding_of(refusal, model.namespace) if refusal else step
     elif component == CNI and not pod.ip:
         step = _with_advice_of_error(step, messages.last_line or _plugin_error(cluster, pod))
     try:
@@ -318,11 +345,16 @@ def _last_message(
     cluster: Cluster, pod: Pod, component: str, messages: ComponentMessages
 ) -> Iterator[Finding]:
     if messages.last_line:
-        yield make_finding("pod.log", name=component, line=messages.last_line)
+        yield _quote(N_("Last log line of {name} about this pod"), messages.last_line, name=component)
     elif messages.event:
-        yield make_finding("pod.log", "event", line=messages.event)
+        yield _quote(N_("Last event from kube-ovn-controller for this pod"), messages.event)
     elif not pod.ip and (event := last_kubelet_event(cluster, pod)) is not None:
-        yield make_finding("pod.log", "kubelet", line=": ".join(filter(None, (event.reason, event.message))))
+        line = ": ".join(filter(None, (event.reason, event.message)))
+        yield _quote(N_("Last event from the kubelet for this pod"), line)
+
+
+def _quote(title: str, line: str, **facts: str) -> Finding:
+    return Finding(Severity.INFO, "pod.log", tr(title, **facts), line, facts={**facts, "line": line})
 
 
 def _plugin_error(cluster: Cluster, pod: Pod) -> str:
@@ -333,7 +365,7 @@ def _plugin_error(cluster: Cluster, pod: Pod) -> str:
 
 def _is_set_up(pod: Pod, step: Finding) -> bool:
     """Return whether the controller had finished the pod, so that its errors are older than what is missing now."""
-    return step.key == "port.missing" and bool(pod.ovn_annotation("routed")) and bool(pod.ip)
+    return step.key == Missing.key and bool(pod.ovn_annotation("routed")) and bool(pod.ip)
 
 
 def _with_advice_of_error(step: Finding, line: str) -> Finding:
@@ -347,4 +379,7 @@ def _with_advice_of_error(step: Finding, line: str) -> Finding:
 def _component_down(cluster: Cluster, component: str, replicas: Sequence[Pod]) -> Iterator[Finding]:
     if not any(replica.is_ready for replica in replicas):
         why = next(filter(None, (why_not_running(replica.raw) for replica in replicas)), "")
-        yield make_finding("pod.component", name=component, why=why, namespace=cluster.namespace)
+        facts = plain_facts({"name": component, "why": why, "namespace": cluster.namespace})
+        title = tr("{name} is not ready", **facts)
+        advice = tr("Check its pods: kubectl get pods -n {namespace} -o wide -l app={name}", **facts)
+        yield Finding(Severity.CRITICAL, "pod.component", title, why, next_step=advice, facts=facts)

@@ -242,4 +242,4 @@ def _checks_of(health: Health, *, is_saved: bool) -> EndpointChecks:
 
 
 def _as_unread(result: CheckResult, reason: str) -> CheckResult:
-    return replace(result, unread=result.unread | {None: [UnreadError(reason, is_error=True)]})
+    return replace(result, unread=result.unread | {None: [UnreadError(reason, is_error=True, source=PORTS)]})

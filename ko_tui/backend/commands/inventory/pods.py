@@ -15,13 +15,14 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.inventory.pod_groups import PodGroup, group_pods
 from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
+from ko_tui.backend.commands.inventory.row_state import RowState
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.commands.status.connections import describe_unread_pods
 from ko_tui.backend.model.crashes import (
     Crash,
     without_repeated_crashes,
 )
-from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity, make_finding
+from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.backend.model.names.selection import (
     EmptySelectionError,
     check_filter,
@@ -32,7 +33,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import english, tr
 
 # The states that a cancelled read causes.
-_UNREAD = ("network.unread", "network.inside_unread", "network.node_unread")
+_UNREAD = (RowState.UNREAD.key, RowState.INSIDE_UNREAD.key, RowState.NODE_UNREAD.key)
 
 
 class NetworkRow(Struct, frozen=True, kw_only=True):
@@ -156,7 +157,7 @@ class Pods(Query[PodsResult], frozen=True):
         states = survey.read_all(cluster, cancel)
         if cancel.cancelled:
             unread = [key for key, state in states.items() if state.key in _UNREAD]
-            states |= dict.fromkeys(unread, make_finding("network.cancelled"))
+            states |= dict.fromkeys(unread, RowState.CANCELLED.finding())
         if survey.health and (skipped := survey.health.pods_not_read):
             frontend.note(describe_unread_pods(skipped))
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]

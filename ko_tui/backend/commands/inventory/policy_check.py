@@ -5,12 +5,13 @@ from __future__ import annotations
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.finding import Finding, make_finding
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import allowed_ports, first_port
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.paths.reach.blockers import ProtocolPort, count_blocked
 from ko_tui.backend.paths.reach.classes import has_own_port
 from ko_tui.backend.paths.reach.reachability import MIN_SOURCES_TO_GROUP, Reachability
+from ko_tui.i18n import tr
 from ko_tui.ovn.packet import Protocol
 
 
@@ -41,14 +42,17 @@ class PolicyCheck:
             return _unchecked_policy(self._cluster, endpoint)
         policy = min(blocked, key=lambda name: (-blocked[name], name))
         protocol, port = self._port_of(endpoint)
-        return make_finding(
-            "connection.blocked",
-            pod=endpoint.key,
-            port=f"{port}/{protocol}" if port else str(protocol),
-            name=policy,
-            blocked=blocked[policy],
-            total=self._count() - 1,
-        )
+        facts = {
+            "pod": endpoint.key,
+            "port": f"{port}/{protocol}" if port else str(protocol),
+            "name": policy,
+            "blocked": blocked[policy],
+            "total": self._count() - 1,
+        }
+        title = tr("{name} blocks {blocked} of {total} sources", **facts)
+        evidence = tr("This count includes nodes. ko-tui reach may list some of them as unknown.")
+        advice = tr("See which sources, and by which rule: ko-tui reach {pod} {port}", **facts)
+        return Finding(Severity.INFO, "connection.blocked", title, evidence, next_step=advice, facts=facts)
 
     def _port_of(self, endpoint: Endpoint) -> ProtocolPort:
         return first_port(endpoint, self._allowed) or (Protocol.ICMP, 0)
@@ -63,4 +67,8 @@ class PolicyCheck:
 def _unchecked_policy(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
     """Return a finding if a NetworkPolicy that OVN does not enforce selects an endpoint. Raises ClusterError."""
     ingress, egress = unchecked_policies(cluster, endpoint)
-    return make_finding("connection.unchecked", name=(*ingress, *egress)[0]) if ingress or egress else None
+    if not (ingress or egress):
+        return None
+    name = (*ingress, *egress)[0]
+    title = tr("NetworkPolicy {name} is not checked (--enable-np=false)", name=name)
+    return Finding(Severity.UNKNOWN, "connection.unchecked", title, facts={"name": name})

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
-from functools import cache, cached_property
+from functools import cached_property
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.commands.inventory.row_state import RowState
 from ko_tui.backend.commands.status.connections import PodConnections
-from ko_tui.backend.commands.status.consequences import pod_state, unverified_states
+from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, unverified_states
+from ko_tui.backend.commands.status.model import CONNECTIONS
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.doubts import STALE
-from ko_tui.backend.model.finding import RANK, Finding, Severity, make_finding
+from ko_tui.backend.model.finding import RANK, Finding, Severity
 from ko_tui.backend.model.findings import cluster_findings, in_brief, is_of_problem, pod_finding
 from ko_tui.backend.model.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.pods import INSIDE_PODS
@@ -29,21 +31,12 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.paths.reach.classes import has_own_port
-from ko_tui.i18n import current_language, tr
+from ko_tui.i18n import english, tr
 
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""
 
-_WITHOUT_FINDING = frozenset({"network.well", "network.node_unqueried", "network.inside_skipped"})
-
-
-def _state(key: str) -> Finding:
-    return _shared_state(key, current_language())
-
-
-@cache
-def _shared_state(key: str, _language: str) -> Finding:
-    return make_finding(key)
+_WITHOUT_FINDING = frozenset({RowState.WELL.key, RowState.NODE_UNQUERIED.key, RowState.INSIDE_SKIPPED.key})
 
 
 class EndpointChecks(Struct, frozen=True, dict=True):
@@ -84,14 +77,12 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         """The state of all endpoints if a crash, or a failed read of an object or a database, may hide a problem."""
         if self.result.crashes:
             return self.result.crashes[0]
-        errors = (
-            error
-            for subject, errors in self.result.unread.items()
-            for error in errors
-            if not error.node and _hides_problems(subject, error)
-        )
-        is_unread = any(errors) or any(kind.is_error for kind in uncompared(self.result))
-        return _state("network.unread") if is_unread else None
+        for subject, errors in self.result.unread.items():
+            for error in errors:
+                if not error.node and _hides_problems(subject, error):
+                    return replace(_unread(error.source, error.reason), next_step=error.advice)
+        failed = (item for item in uncompared(self.result) if item.is_error)
+        return next((_unread(item.kind, item.reason) for item in failed), None)
 
     @cached_property
     def unread_nodes(self) -> Mapping[str, Finding]:
@@ -100,12 +91,16 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         for error in (error for error in self.result.errors if error.node):
             if self.is_saved and not error.withholds_verdict:
                 if error.source == OPEN_VSWITCH:
-                    states[error.node] = _state("network.unrecorded")
+                    states[error.node] = RowState.UNRECORDED.finding()
             elif error.source != INSIDE_PODS:
-                states[error.node] = replace(_state("network.node_unread"), evidence=error.reason)
+                states[error.node] = RowState.NODE_UNREAD.with_details(error.reason)
             elif error.is_error:
-                states[error.node] = replace(_state("network.inside_unread"), evidence=error.reason)
+                states[error.node] = RowState.INSIDE_UNREAD.with_details(error.reason)
         return states
+
+
+def _unread(source: str, reason: str) -> Finding:
+    return replace(RowState.UNREAD.with_details(reason, name=tr(source)), facts={"name": english(source)})
 
 
 def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
@@ -140,7 +135,7 @@ class EndpointTraces(Struct, frozen=True, dict=True):
         """Return the state of an endpoint whose traces are missing or undecided."""
         is_done = (endpoint.lsp, endpoint.uid) in self.policies or not has_own_port(endpoint)
         if self.connections is None or not is_done:
-            return _state("network.untraced" if self.is_stopped else "network.checking")
+            return (RowState.UNTRACED if self.is_stopped else RowState.CHECKING).finding()
         return self._unverified.get(endpoint.key)
 
     @cached_property
@@ -149,7 +144,7 @@ class EndpointTraces(Struct, frozen=True, dict=True):
         if self.connections and self.connections.crashes:
             return self.connections.crashes[0]
         if self.connections and self.connections.not_checked:
-            return _state("network.unread")
+            return _unread(CONNECTIONS, self.connections.not_checked)
         return Finding(Severity.UNKNOWN, STALE, tr("OVN data may be stale")) if self.is_stale else None
 
     @cached_property
@@ -157,7 +152,7 @@ class EndpointTraces(Struct, frozen=True, dict=True):
         states: dict[str, list[Finding]] = {}
         for failure in (self.connections or PodConnections()).failures():
             earlier = states.setdefault(failure.pod, [])
-            is_explained = bool(earlier) and earlier[0].key == "connection.gateway"
+            is_explained = bool(earlier) and earlier[0].key == POD_KEYS["gateway"]
             if not is_explained and (state := pod_state(failure)) is not None:
                 earlier.append(state)
         return states
@@ -200,27 +195,27 @@ def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: Endpoi
 
 def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding], *, is_past: bool) -> Finding | None:
     if endpoint.phase == "Pending" and not is_past:
-        return _state("network.starting")
+        return RowState.STARTING.finding()
     has_no_port = not (endpoint.lsp or endpoint.host_network)
     if has_no_port and endpoint.ips:
-        return _state("network.other_cni")
+        return RowState.OTHER_CNI.finding()
     missing = findings[0] if findings and findings[0].key == Missing.key else None
-    return _state("network.port.absent") if is_past and (missing or has_no_port) else missing
+    return RowState.PORT_ABSENT.finding() if is_past and (missing or has_no_port) else missing
 
 
 def _state_without_problem(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> Finding:
     if unknown := checks.failure or traces.failure or checks.unread_nodes.get(endpoint.node):
         return unknown
     if checks.is_past:
-        return _state("network.unrecorded")
+        return RowState.UNRECORDED.finding()
     if incomplete := traces.incomplete_state(endpoint):
         return incomplete
     if endpoint.node in checks.unqueried_nodes:
-        return _state("network.node_unqueried")
+        return RowState.NODE_UNQUERIED.finding()
     is_skipped = (
         not checks.is_saved and has_own_netns(endpoint) and endpoint.pod_key not in checks.entered_pods
     )
-    return _state("network.inside_skipped" if is_skipped else "network.well")
+    return (RowState.INSIDE_SKIPPED if is_skipped else RowState.WELL).finding()
 
 
 def _worst(findings: Sequence[Finding]) -> Finding:
@@ -238,5 +233,5 @@ def is_policy_note(state: Finding) -> bool:
 
 def with_age(states: Mapping[str, Finding], age: str) -> NetworkStates:
     """Return the states with their ``age`` in place of "no known problem", which may no longer be true."""
-    old = make_finding("connection.old", age=age)
+    old = RowState.OLD.with_details(age=age)
     return {key: old if state.key in _WITHOUT_FINDING else state for key, state in states.items()}

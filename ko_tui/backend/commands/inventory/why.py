@@ -11,11 +11,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.diagnose.checks import DiagnoseScope, diagnose
-from ko_tui.backend.commands.inventory.empty_service import explain_empty_service
 from ko_tui.backend.commands.inventory.pod_checks import check_one_pod, trace_one_pod
-from ko_tui.backend.commands.inventory.pod_network import failure_headline, headline, pod_network
+from ko_tui.backend.commands.inventory.pod_network import failure_headline, headline, passed_step, pod_network
 from ko_tui.backend.commands.inventory.pod_prefetch import prefetch_for_pod
 from ko_tui.backend.commands.inventory.pod_survey import read_states
 from ko_tui.backend.commands.inventory.port_states import (
@@ -24,12 +24,13 @@ from ko_tui.backend.commands.inventory.port_states import (
     endpoint_findings,
     is_policy_note,
 )
+from ko_tui.backend.commands.inventory.row_state import RowState
 from ko_tui.backend.commands.inventory.whois import Whois, WhoisResult, whois
 from ko_tui.backend.commands.query import Frontend, Query, argument, connection_argument, option
 from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult, report_result
-from ko_tui.backend.commands.status.connections import TARGET_NAMES, TARGET_PHRASES, PodConnections
-from ko_tui.backend.commands.status.consequences import POD_KEYS
+from ko_tui.backend.commands.status.connections import TARGET_NAMES, TARGET_PHRASES, PodConnections, Target
+from ko_tui.backend.commands.status.consequences import POD_KEYS, UNVERIFIED
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.model.crashes import (
@@ -40,8 +41,8 @@ from ko_tui.backend.model.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity, make_finding
-from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
+from ko_tui.backend.model.findings import finding_of, noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_subject
 from ko_tui.backend.model.names.pod_lookup import workload_pods
@@ -55,13 +56,14 @@ from ko_tui.backend.model.names.syntax import (
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.services.selected_pods import why_empty
 from ko_tui.backend.network.subnets.manifests import check_applied_subnets
 from ko_tui.errors import UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.suggestions import did_you_mean
 
-_SHOWN_AS_STEPS = ("network.other_cni", "paths.unverified")
+_SHOWN_AS_STEPS = (RowState.OTHER_CNI.key, UNVERIFIED)
 
 
 WhyResult = ReportResult | AnyTraceReport | ReachResult | WhoisResult
@@ -132,8 +134,17 @@ def _explain_service(cluster: Cluster, service: Endpoint, cancel: Cancel, fronte
     result = ReachQuery((service.key,)).execute(cluster, cancel, frontend)
     if all(reach.key != NoEndpoints.key for reach in result.sources):
         return result
-    cause = _with_cluster_flags(cluster, run_check(explain_empty_service, cluster, service))
-    return replace(result, findings=[cause, *result.findings])
+    causes = findings_of(_empty_service_causes, current_model(cluster), service)
+    return replace(result, findings=[*causes, *result.findings])
+
+
+def _empty_service_causes(model: Model, service: Endpoint) -> list[Finding]:
+    causes: list[Finding] = []
+    with noting_unread(causes):
+        if item := model.object(Service, service.title):
+            cause = finding_of(why_empty(model, item), model.namespace)
+            causes.append(_with_cluster_flags(model.cluster, cause))
+    return causes
 
 
 def _with_cluster_flags(cluster: Cluster, finding: Finding) -> Finding:
@@ -225,22 +236,29 @@ def _inside_steps(nics: Sequence[Endpoint], checks: EndpointChecks) -> Iterator[
     """Yield the step that the pod has its addresses, if that was read."""
     is_changed = any(isinstance(problem, (AddressRemoved, MacChanged)) for problem in checks.result.problems)
     if checks.entered_pods and not is_changed:
-        yield make_finding("pod.inside", address=", ".join(ip for nic in nics if nic.lsp for ip in nic.ips))
+        address = ", ".join(ip for nic in nics if nic.lsp for ip in nic.ips)
+        yield passed_step("pod.inside", tr("Address inside the pod"), address, address=address)
 
 
 def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]:
     """Yield a step for each target to which no NIC fails to connect: it is reached, or not verified."""
     if nic.vlan and not connections.not_checked and not connections.check("gateway").traced:
-        yield make_finding("pod.unverified", "gateway", name=tr(TARGET_PHRASES["gateway"]), target="gateway")
+        yield _unverified("gateway", tr("The gateway is on the physical network."))
     for check in connections.checks:
-        name = tr(TARGET_PHRASES[check.target])
         if check.failures:
             continue
         if check.unknown:
-            case = "traced" if check.why_unknown else ""
-            yield make_finding("pod.unverified", case, name=name, target=check.target, why=check.why_unknown)
+            usual = tr("It depends on the physical network or on a proxy outside OVN.")
+            yield _unverified(check.target, check.why_unknown or usual)
         else:
-            yield make_finding("pod.traced", name=name, target=check.target)
+            evidence = tr("to {name}", name=tr(TARGET_PHRASES[check.target]))
+            yield passed_step("pod.traced", tr("Path through OVN"), evidence, target=check.target)
+
+
+def _unverified(target: Target, why: str) -> Finding:
+    title = tr("The path to {name} is not verified", name=tr(TARGET_PHRASES[target]))
+    advice = tr("Test it from inside the pod.")
+    return Finding(Severity.INFO, "pod.unverified", title, why, next_step=advice, facts={"target": target})
 
 
 def _unverified_title(nic: Endpoint, checks: Sequence[Finding]) -> str:
@@ -264,7 +282,7 @@ def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
 
 def _problem_title(nic: Endpoint, problems: Sequence[Finding]) -> str:
     cause = problems[0]
-    if not nic.attached and any(problem.key == "connection.gateway" for problem in problems):
+    if not nic.attached and any(problem.key == POD_KEYS["gateway"] for problem in problems):
         return failure_headline(nic, cause)
     for target, phrase in TARGET_PHRASES.items():
         if cause.key == POD_KEYS[target]:

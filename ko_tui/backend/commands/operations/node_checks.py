@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, make_finding, unread
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, unread
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
@@ -45,10 +45,21 @@ def check_all_nodes(
         else:
             add(*([unread(CNI, outcome.what, about=node)] if isinstance(outcome, KoError) else outcome))
     if not is_saved:
-        add(make_finding("saved.cluster", checks=title))
+        add(needs_live_cluster(title))
     if cancel and cancel.cancelled:
-        add(make_finding("stopped", "nodes", answered=finished, count=len(ready)))
+        facts = {"answered": finished, "count": len(ready)}
+        add(stopped(tr("stopped when {answered} of {count} nodes had responded", **facts), **facts))
     return report
+
+
+def needs_live_cluster(checks: str) -> Finding:
+    """Return the finding that some checks were skipped on a snapshot."""
+    return Finding(Severity.SKIPPED, "saved.cluster", tr("Checks that need a live cluster"), checks)
+
+
+def stopped(evidence: str, **facts: int) -> Finding:
+    """Return the finding that the remaining checks were cancelled."""
+    return Finding(Severity.UNKNOWN, "stopped", tr("Other checks"), evidence, facts=facts)
 
 
 def _nodes_without_ready_pod(cluster: Cluster, pods: Mapping[str, Pod]) -> Iterator[Finding]:

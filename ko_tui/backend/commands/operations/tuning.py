@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import Annotated, Any, Literal
+
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.all_nodes import node_runner
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -15,7 +18,7 @@ from ko_tui.backend.commands.operations.kernel_modules import module_plan, remov
 from ko_tui.backend.commands.operations.node_checks import check_all_nodes
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Write, argument, option
 from ko_tui.backend.commands.report_result import ReportResult, report_result
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, make_finding, quiet, unread
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, quiet, unread
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.state.routes import Link, parse_links
 from ko_tui.backend.model.state.switch_ports import encap_settings
@@ -23,11 +26,15 @@ from ko_tui.backend.model.state.tunnel_devices import mtu_facts
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import SmallMtu
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 GOVERNOR_FILE = "/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"
 _GET_SETTINGS = ("ovs-vsctl", "--timeout=10", "get", "Open_vSwitch", ".", "other_config", "external_ids")
+_OFFLOAD_ADVICE = {
+    "offload.tx-udp_tnl-segmentation": N_("Without it, the CPU has to segment tunnelled packets."),
+    "offload.generic-receive-offload": N_("Without it, every packet is processed individually."),
+}
 _DEVICE_NAME = regex(r"^[A-Za-z0-9_.-]{1,15}$")
 
 TuningAction = Literal[
@@ -81,7 +88,8 @@ class Tuning(Query[ReportResult], frozen=True):
         for problem in problems:
             frontend.note(problem)
         failures = [unread(self.action, problem) for problem in problems]
-        return report_result(Report(self.action, failures or [make_finding("module.removed")]))
+        removed = Finding(Severity.OK, "module.removed", tr("The module was removed"))
+        return report_result(Report(self.action, failures or [removed]))
 
 
 def tuning_check(cluster: Cluster, *, on_checks: OnFindings = quiet, cancel: Cancel | None = None) -> Report:
@@ -122,7 +130,10 @@ def check_settings(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | No
     if nic and (features := read(cni, "ethtool", "-k", nic)):
         checks += _offloads(features, nic, node)
     checks.append(_mtu(mtu_facts(links, nic, encap.get("type", "geneve")), node))
-    return [*checks, make_finding("ovs.other_config", about=node, value=settings.partition("\n")[0].strip())]
+    value = settings.partition("\n")[0].strip()
+    title = tr("Open vSwitch settings")
+    checks.append(Finding(Severity.OK, "ovs.other_config", title, value, object=node, facts={"value": value}))
+    return checks
 
 
 def _tunnel_nic(links: Iterable[Link], address: str) -> str:
@@ -132,23 +143,32 @@ def _tunnel_nic(links: Iterable[Link], address: str) -> str:
 
 
 def _cpu_governor(governor: str, node: str) -> Finding:
+    result = partial(Finding, key="cpu.governor", title=tr("CPU frequency governor"), object=node)
     if not governor:
-        return make_finding("cpu.governor", "skipped", about=node)
-    return make_finding("cpu.governor", "ok" if governor == "performance" else "", about=node, value=governor)
+        return result(Severity.SKIPPED, evidence=tr("no frequency scaling here (a virtual machine?)"))
+    if governor == "performance":
+        return result(Severity.OK, evidence=governor, facts={"value": governor})
+    advice = tr("Set it to performance: cpupower frequency-set -g performance.")
+    return result(Severity.INFO, evidence=governor, next_step=advice, facts={"value": governor})
 
 
 def _ring_buffers(output: str, nic: str, node: str) -> Finding:
     """Check the output of ``ethtool -g``, which has the maximums first and then the current settings."""
+    result = partial(Finding, key="nic.ring", title=tr("Ring buffers"), object=node)
     maximums, _, current = output.partition("Current hardware settings")
     limits = _ring_sizes(maximums)
     if not limits:
-        return make_finding("nic.ring", "skipped", about=node, nic=nic)
+        return result(Severity.SKIPPED, evidence=tr("{nic}: not reported", nic=nic), facts={"nic": nic})
     too_small = [
         tr("{which} {size} of {limit}", which=direction, size=size, limit=limits[direction])
         for direction, size in _ring_sizes(current).items()
         if size < limits.get(direction, 0)
     ]
-    return make_finding("nic.ring", "" if too_small else "ok", about=node, nic=nic, low=", ".join(too_small))
+    facts = {"nic": nic, "low": ", ".join(too_small)}
+    if not too_small:
+        return result(Severity.OK, evidence=tr("{nic}: at their maximum", nic=nic), facts=facts)
+    advice = tr("Raise them on busy nodes: ethtool -G {nic} rx N tx N.", nic=nic)
+    return result(Severity.OK, evidence=tr("{nic}: {low}", **facts), next_step=advice, facts=facts)
 
 
 def _ring_sizes(section: str) -> dict[str, int]:
@@ -157,21 +177,24 @@ def _ring_sizes(section: str) -> dict[str, int]:
     }
 
 
-def _offloads(output: str, nic: str, node: str) -> list[Finding]:
+def _offloads(output: str, nic: str, node: str) -> Iterator[Finding]:
     """Check the output of ``ethtool -k``."""
     states = dict(re.findall(r"^\s*([\w-]+): (on|off)", output, re.MULTILINE))
-    return [
-        make_finding(
-            f"offload.{name}", "ok" if states[name] == "on" else "", about=node, nic=nic, state=states[name]
-        )
-        for name in ("tx-udp_tnl-segmentation", "generic-receive-offload")
-        if name in states
-    ]
+    for key, advice in _OFFLOAD_ADVICE.items():
+        name = key.removeprefix("offload.")
+        if state := states.get(name):
+            facts = {"nic": nic, "state": state}
+            check = Finding(Severity.OK, key, name, join(": ", (nic, state)), object=node, facts=facts)
+            yield check if state == "on" else replace(check, next_step=tr(advice))
 
 
 def _mtu(facts: dict[str, Any], node: str) -> Finding:
     """Check that the tunnel device can carry the largest packets of pods."""
-    case = "ok" if facts["inner"] and facts["outer"] else "skipped"
-    if case == "ok" and facts["inner"] > facts["highest"]:
+    result = partial(
+        Finding, key=SmallMtu.key, title=tr("MTU of ovn0"), object=node, facts={"node": node, **facts}
+    )
+    if not (facts["inner"] and facts["outer"]):
+        return result(Severity.SKIPPED, evidence=tr("ovn0 or the tunnel's NIC was not found here"))
+    if facts["inner"] > facts["highest"]:
         return finding_of(SmallMtu(NodeSubject.named(node), **facts), DEFAULT_NAMESPACE)
-    return make_finding("mtu.ovn0", case, about=node, node=node, **facts)
+    return result(Severity.OK, evidence=tr("{inner} over {nic} with {outer}", **facts))

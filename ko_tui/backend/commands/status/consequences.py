@@ -22,20 +22,26 @@ from ko_tui.backend.model.crashes import (
     findings_of,
     without_repeated_crashes,
 )
-from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, causes_first, make_finding
+from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, causes_first, plain_facts
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
-from ko_tui.i18n import N_, abbreviate, join, tr
+from ko_tui.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
 
 UNREACHABLE = "unreachable"
 """The family of these findings. The key ends in the first target that the pods do not reach."""
 MAX_NAMED = 3  # pods in the evidence
 MAX_CAUSES = 5  # findings without a root; the pods with further causes share the last one
-_CLUSTER_KEYS = {"gateway": "unreachable.gateway", "dns": "unreachable.dns", "api": "unreachable.api"}
+CLUSTER_KEYS = {"gateway": "unreachable.gateway", "dns": "unreachable.dns", "api": "unreachable.api"}
 POD_KEYS = {"gateway": "connection.gateway", "dns": "connection.dns", "api": "connection.api"}
+UNVERIFIED = "paths.unverified"
+_POD_ADVICE = {
+    "gateway": N_("See where the packet is lost: ko-tui trace {pod} {destination} icmp"),
+    "dns": N_("Find a repair: ko-tui fix {pod} {destination} udp 53"),
+    "api": N_("See where the packet is lost: ko-tui trace {pod} {destination} tcp {port}"),
+}
 _PARTIAL_PHRASES = {**TARGET_PHRASES, "dns": N_("the DNS servers"), "api": N_("the API servers")}
 
 
@@ -139,30 +145,41 @@ def _finding(failures: Sequence[FailedPodConnection], root: Finding | None, outa
     first = failures[0]
     pods = list(dict.fromkeys(failure.pod for failure in failures))
     targets = list(dict.fromkeys(failure.target for failure in failures))
-    phrases = _PARTIAL_PHRASES if first.is_partial else TARGET_PHRASES
     is_outage = not first.is_partial and not outages.isdisjoint(targets)
-    partial_case = "partly_many" if len(pods) > 1 else "partly"
-    finding = make_finding(
-        _CLUSTER_KEYS[first.target],
-        partial_case if first.is_partial else "",
-        "vpc" if first.reason == NO_VPC_DNS else "",
-        "outage" if is_outage else "",
-        about=first.pod,
-        count=len(pods),
-        pods=abbreviate(pods, MAX_NAMED),
-        names=_either([tr(phrases[target]) for target in targets]),
-        why=first.why,
-        reason=first.reason,
-        targets=targets,
-        objects=pods,
-        **first.packet,
+    named = abbreviate(pods, MAX_NAMED)
+    facts = {"count": len(pods), "pods": named, "why": first.why, "reason": first.reason}
+    facts |= {"targets": targets, "objects": pods, **first.packet}
+    finding = Finding(
+        Severity.CRITICAL if is_outage else Severity.WARNING,
+        CLUSTER_KEYS[first.target],
+        _title(first, len(pods), targets),
+        tr("{pods}. For {pod}: {why}", **facts) if len(pods) > 1 else first.why,
+        next_step=tr(_advice(first), **first.packet),
+        object=first.pod,
+        facts=plain_facts(facts),
+        cause=first.cause,
     )
-    finding = replace(finding, cause=first.cause)
     if root is None:
         return finding
-    return caused_by(
-        replace(finding, evidence=abbreviate(pods, MAX_NAMED) if len(pods) > 1 else "", next_step=""), root
-    )
+    return caused_by(replace(finding, evidence=named if len(pods) > 1 else "", next_step=""), root)
+
+
+def _title(first: FailedPodConnection, pods: int, targets: Sequence[Target]) -> str:
+    phrases = _PARTIAL_PHRASES if first.is_partial else TARGET_PHRASES
+    values = {"pod": first.pod, "names": _either([tr(phrases[target]) for target in targets])}
+    if first.is_partial:
+        return plural(
+            pods, "{pod} reaches only some of {names}", "{count:,} pods reach only some of {names}", **values
+        )
+    return plural(pods, "{pod} cannot reach {names}", "{count:,} pods cannot reach {names}", **values)
+
+
+def _advice(failure: FailedPodConnection) -> str:
+    if failure.reason == NO_VPC_DNS:
+        return N_("Check the ConfigMap vpc-dns-config, and the log of kube-ovn-controller for this VpcDns.")
+    if failure.target == "gateway":
+        return N_("See where the packets are lost: ko-tui trace {pod} {destination} icmp")
+    return N_("See where the packets are lost: ko-tui trace {pod} {destination} {protocol} {port}")
 
 
 def _either(names: Sequence[str]) -> str:
@@ -177,21 +194,39 @@ def pod_state(failure: FailedPodConnection) -> Finding | None:
         return None
     cause = failure.cause or ObjectRef("", "")
     next_hop = cause.detail.rpartition(" via ")[2] if failure.reason == "misrouted" else ""
-    cases = {
-        "vpc": failure.reason == NO_VPC_DNS,
-        "policy_partly": failure.is_partial and failure.is_intended,
-        "partly": failure.is_partial,
-        "policy": failure.is_intended,
-        "route": bool(next_hop),
-    }
-    return make_finding(
+    facts = {"why": failure.why, "hop": next_hop, "name": cause.path, **failure.packet}
+    severity, title = _dns_state(failure, next_hop) if failure.target == "dns" else _other_state(failure)
+    lacks_vpc_dns = failure.reason == NO_VPC_DNS
+    return Finding(
+        severity,
         POD_KEYS[failure.target],
-        next((case for case, applies in cases.items() if applies), ""),
-        why=failure.why,
-        hop=next_hop,
-        name=cause.path,
-        **failure.packet,
+        tr(title, **facts),
+        "" if lacks_vpc_dns or "{why}" in title else failure.why,
+        next_step=tr(_advice(failure) if lacks_vpc_dns else _POD_ADVICE[failure.target], **facts),
+        facts=plain_facts(facts),
     )
+
+
+def _dns_state(failure: FailedPodConnection, next_hop: str) -> tuple[Severity, str]:
+    if failure.reason == NO_VPC_DNS:
+        return Severity.CRITICAL, N_("its DNS is not running: VpcDns {name} has no Service")
+    if failure.is_partial and failure.is_intended:
+        return Severity.INFO, N_("some of its DNS servers are blocked by {name}")
+    if failure.is_partial:
+        return Severity.WARNING, N_("reaches only some DNS servers: {why}")
+    if failure.is_intended:
+        return Severity.INFO, N_("its DNS is blocked by {name}")
+    if next_hop:
+        return Severity.CRITICAL, N_("a static route sends its traffic to {hop}")
+    return Severity.CRITICAL, N_("cannot reach DNS: {why}")
+
+
+def _other_state(failure: FailedPodConnection) -> tuple[Severity, str]:
+    if failure.target == "gateway":
+        return Severity.CRITICAL, N_("cannot reach its gateway: {why}")
+    if failure.is_partial:
+        return Severity.WARNING, N_("reaches only some API servers: {why}")
+    return Severity.WARNING, N_("cannot reach the API server: {why}")
 
 
 def unverified_states(connections: PodConnections) -> dict[str, Finding]:
@@ -204,4 +239,8 @@ def unverified_states(connections: PodConnections) -> dict[str, Finding]:
         for pod in check.unknown_pods:
             if check.target != "api" or pod in names:
                 names.setdefault(pod, []).append(tr(TARGET_NAMES[check.target]))
-    return {pod: make_finding("paths.unverified", names=join(", ", each)) for pod, each in names.items()}
+    title = N_("port is up; paths not verified: {names}")
+    return {
+        pod: Finding(Severity.INFO, UNVERIFIED, tr(title, names=join(", ", each)))
+        for pod, each in names.items()
+    }

@@ -13,7 +13,7 @@ from ko_tui.backend.model.crashes import (
     Crash,
 )
 from ko_tui.backend.model.doubts import STALE
-from ko_tui.backend.model.finding import NOTES, RANK, Finding, Severity, is_consequence, make_finding
+from ko_tui.backend.model.finding import NOTES, RANK, Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem
@@ -28,7 +28,7 @@ from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.logs import KeepsLogging
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.i18n import N_, english, join, tr
+from ko_tui.i18n import N_, english, join, plural, tr
 
 # The parts of the state that other code looks up in Health.unread.
 TUNNELS = "tunnels"
@@ -200,18 +200,18 @@ class Health(Struct, frozen=True):
     def comparison_notes(self) -> list[Finding]:
         """What was not compared, and what is in progress. Neither changes the verdict."""
         notes = [
-            make_finding("comparison.unchecked", kinds=kinds, reason=reason)
+            Finding(Severity.SKIPPED, "comparison.unchecked", tr("OVN rows of {kinds}", kinds=kinds), reason)
             for kinds, reason in self.not_checked
         ]
         if objects := self.in_progress:
-            notes.append(
-                make_finding(
-                    "comparison.in_progress",
-                    count=len(objects),
-                    objects=objects,
-                    seen=join_first(objects, ", "),
-                )
+            title = plural(
+                len(objects),
+                "In progress: the rows of 1 object",
+                "In progress: the rows of {count:,} objects",
             )
+            facts = {"count": len(objects), "objects": objects}
+            seen = join_first(objects, ", ")
+            notes.append(Finding(Severity.INFO, "comparison.in_progress", title, seen, facts=facts))
         return notes
 
     @property

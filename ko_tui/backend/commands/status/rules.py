@@ -8,20 +8,26 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.replicas.databases import SCHEMA
 from ko_tui.backend.commands.status.connections import TARGET_PHRASES, TargetCheck, describe_counts
+from ko_tui.backend.commands.status.consequences import CLUSTER_KEYS
 from ko_tui.backend.commands.status.model import CHASSIS, PORTS, Health
 from ko_tui.backend.model.crashes import (
     findings_of,
     without_repeated_crashes,
 )
-from ko_tui.backend.model.finding import Finding, Severity, causes_first, make_finding
+from ko_tui.backend.model.finding import Finding, Severity, causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.control_plane.components import Unavailable
+from ko_tui.backend.network.control_plane.leaders import SeveralEndpoints
 from ko_tui.backend.network.control_plane.placement import OmitsNode
+from ko_tui.backend.network.control_plane.raft_members import BadStatus
 from ko_tui.backend.network.control_plane.startup import PodFails
+from ko_tui.backend.network.control_plane.unreached import Unreached
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 
 
 def _problem_findings(health: Health) -> Iterator[Finding]:
@@ -39,14 +45,19 @@ _FIRST = (
     "raft.",
     "storage.",
     "daemonset.",
-    "node.unreached",
+    Unreached.key,
     "label.",
     "northd.",
-    "component.failed",
+    PodFails.key,
     "controller.",
     "component.",
 )
 _LAST = ("log.", "row.", "endpoint.", "version.", "growth.")
+_REACHED = {
+    "gateway": N_("Pods reach their gateway"),
+    "dns": N_("Pods reach DNS"),
+    "api": N_("Pods reach the API server"),
+}
 
 
 def evaluate_health(health: Health) -> list[Finding]:
@@ -73,34 +84,38 @@ def passed_checks(health: Health) -> Iterator[Finding]:
     working = health.working_nodes()
     for component in health.plane.components:
         if not component.lacks_pods and component.name not in faulty:
-            name = component.name
-            yield make_finding(
-                Unavailable.key, name=name, available=component.available, wanted=component.wanted
-            )
+            facts = {"name": component.name, "available": component.available, "wanted": component.wanted}
+            evidence = tr("{available} of {wanted} ready", **facts)
+            yield Finding(Severity.OK, Unavailable.key, component.name, evidence, facts=facts)
     yield from _passed_database_checks(health)
     yield from health.comparison_notes or _passed_comparison(health)
     for chassis in health.chassis:
         if chassis.node in working and chassis.node not in health.not_ready:
-            yield make_finding(
-                "node.not_ready", about=chassis.node, node=chassis.node, address=chassis.tunnel_ip
-            )
+            facts = {"node": chassis.node, "address": chassis.tunnel_ip}
+            title = tr("Node {node}", **facts)
+            evidence = tr("ready, registered with {address}", **facts)
+            yield Finding(Severity.OK, NotReady.key, title, evidence, object=chassis.node, facts=facts)
     if health.connections:
         for check in health.connections.checks:
             if check.reached and not (check.failed or check.partly):
                 yield _passed_connections(check)
     if PORTS not in health.unread and not any(finding.key.startswith("port.") for finding in health.findings):
-        yield make_finding("port.unbound")
+        yield Finding(Severity.OK, Unbound.key, tr("Pod ports"), tr("all bound to a node"))
 
 
 def _passed_comparison(health: Health) -> Iterator[Finding]:
     is_read = health.unread.keys().isdisjoint((CHASSIS, PORTS)) and not uncompared(health.checked)
     if is_read and not any(item.is_fault for item in health.differences):
-        yield make_finding("comparison.equal")
+        yield Finding(Severity.OK, "comparison.equal", tr("OVN matches the Kubernetes objects"))
 
 
 def _passed_connections(check: TargetCheck) -> Finding:
     """Return a check without a fault. If it does not cover all pods, its evidence accounts for the others."""
-    finding = make_finding(f"unreachable.{check.target}", "ok", reached=check.reached, total=check.traced)
+    facts = {"reached": check.reached, "total": check.traced}
+    counts = tr("{reached:,} of {total:,}", **facts)
+    finding = Finding(
+        Severity.OK, CLUSTER_KEYS[check.target], tr(_REACHED[check.target]), counts, facts=facts
+    )
     if check.reached == check.traced:
         return finding
     if check.unknown:
@@ -112,9 +127,14 @@ def _passed_connections(check: TargetCheck) -> Finding:
 def _passed_database_checks(health: Health) -> Iterator[Finding]:
     for endpoint in health.plane.endpoints:
         if len(endpoint.addresses) == 1:
-            yield make_finding("endpoint.count", services=endpoint.service, evidence=endpoint.addresses[0])
+            facts = {"services": endpoint.service, "evidence": endpoint.addresses[0]}
+            title = tr("Service {services}", **facts)
+            yield Finding(Severity.OK, SeveralEndpoints.key, title, endpoint.addresses[0], facts=facts)
     for database, members in health.plane.members.items():
         for member in members:
             if member.is_healthy:
                 role = member.status.role or member.status.kind
-                yield make_finding("raft.status", about=member.pod, name=SCHEMA[database], role=role)
+                facts = {"name": SCHEMA[database], "role": role}
+                yield Finding(
+                    Severity.OK, BadStatus.key, SCHEMA[database], role, object=member.pod, facts=facts
+                )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import EVENTS, PODS, ForbiddenError, NotInSnapshotError
@@ -32,6 +33,14 @@ def needs_address(pod: Pod) -> bool:
     if not pod.node or pod.host_network or pod.is_terminating:
         return False
     return not any(key.endswith(".kubernetes.io/allocated") for key in pod.annotations)
+
+
+def awaits_controller(pod: Pod) -> bool:
+    """Return whether a pod cannot start because kube-ovn-controller has not finished one of its NICs."""
+    if pod.phase != "Pending" or pod.ip or not pod.node or pod.host_network or pod.is_terminating:
+        return False
+    providers = (nic.provider for nic in nics_of_pod(pod) if nic.lsp)
+    return needs_address(pod) or not all(pod.ovn_annotation("routed", name) for name in providers)
 
 
 def last_network_event(cluster: Cluster, pod_key: str, *, since: str = "") -> str:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from operator import itemgetter
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, tool_container
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.state.pod_events import last_network_event
@@ -67,6 +68,10 @@ class ComponentMessages:
             containers = [tool_container(replica.raw, self._component) for replica in self.replicas]
         except KoError:
             return []
+        read = partial(self._read_log, containers)  # once for all pods of a question
+        return self._cluster.cache.get(("timed log", *containers), read, max_age=THIS_QUESTION).value
+
+    def _read_log(self, containers: Sequence[PodRef]) -> list[tuple[str, str]]:
         logs = (log_tail(self._cluster, container, timestamps=True) for container in containers)
         lines = (line.partition(" ") for log in logs for line in log.splitlines())
         return sorted(((time, text) for time, _, text in lines), key=itemgetter(0))
@@ -78,7 +83,8 @@ class ComponentMessages:
         names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
         mentions_pod = re.compile(rf"(?<![\w-])({names})(?![\w-])")
         created = pod.metadata.creation_timestamp[:_SECONDS_LENGTH]
-        return [text for time, text in self._log if time >= created and mentions_pod.search(text)]
+        lines = (text for time, text in self._log if time >= created and pod.name in text)
+        return list(filter(mentions_pod.search, lines))
 
 
 def failed_attempt(lines: Sequence[str], kind: str, key: str) -> str:

@@ -55,13 +55,6 @@ class UnusedRoute(NamedTuple):
         """Whether ovn-northd can parse the next hop."""
         return is_plain_address(self.hop) if self.why == "policy" else is_route_hop(self.hop)
 
-    @property
-    def key(self) -> str:
-        """The key of the problem that leaves it unused."""
-        if not self.has_valid_hop:
-            return "row.invalid"
-        return "bfd.down" if self.why == "bfd" else "route.unused"
-
     def matches(self, **addresses: str) -> bool:
         """Return whether it applies to a packet from ``src`` to ``dst``. Of a policy, only the addresses count."""
         terms = [(self.by, self.prefix)]

@@ -10,6 +10,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.central import central_namespace, have_leaders, northd_states
 from ko_tui.backend.network.control_plane.subject import Northd
+from ko_tui.backend.network.control_plane.translation import Untranslated
 from ko_tui.i18n import N_, tr
 
 
@@ -23,7 +24,7 @@ class NoneActive(Problem, frozen=True):
     states: str
 
     def explains(self, other: Problem) -> bool:
-        return other.key == "northd.untranslated" and self.severity is Severity.CRITICAL
+        return other.key == Untranslated.key and self.severity is Severity.CRITICAL
 
 
 class Paused(NoneActive, frozen=True):

@@ -11,9 +11,12 @@ from ko_tui.backend.network.control_plane.central import have_leaders
 from ko_tui.backend.network.control_plane.failed_pods import GATEWAY
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.nodes.conditions import NoNetworkPlugin
+from ko_tui.backend.network.nodes.conditions import NoJoinPort, NoNetworkPlugin
 from ko_tui.backend.network.nodes.daemons import Disconnected, OvsPodNotReady, Silent
 from ko_tui.backend.network.nodes.registration import NoChassis
+from ko_tui.backend.network.subnets.counters import Miscounted
+from ko_tui.backend.network.subnets.ip_objects import OrphanedIp
+from ko_tui.backend.network.subnets.rows.differences import NatRows
 from ko_tui.i18n import N_, tr
 
 _EFFECTS = {
@@ -28,7 +31,7 @@ _EFFECTS = {
     "kube-ovn-pinger": N_("Its metrics are missing."),
 }
 _OPTIONAL = (OVS_DPDK, "kube-ovn-monitor", "kube-ovn-pinger")
-_CONTROLLER_WORK = ("controller.", "node.no_port", "ip.orphan", "subnet.counter")
+_CONTROLLER_WORK = ("controller.", NoJoinPort.key, OrphanedIp.key, Miscounted.key)
 
 
 class ComponentProblem(Problem, frozen=True):
@@ -66,7 +69,7 @@ class ComponentProblem(Problem, frozen=True):
     def resolves(self, other: Problem) -> bool:
         """A starting controller writes neither NAT rules nor altered values."""
         if isinstance(other, Difference):
-            return self.name == CONTROLLER and other.key != "drift.nat" and other.type != "different"
+            return self.name == CONTROLLER and other.key != NatRows.key and other.type != "different"
         return self.name == CONTROLLER and other.key.startswith(_CONTROLLER_WORK)
 
 

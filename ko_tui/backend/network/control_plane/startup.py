@@ -11,7 +11,11 @@ from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, FailedPod, PodFailure, all_failed_pods
+from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod, SeveralEndpoints
+from ko_tui.backend.network.control_plane.northd import NoneActive, StandbySilent
 from ko_tui.backend.network.control_plane.outage import ComponentProblem, follows_from_daemon, has_outage
+from ko_tui.backend.network.control_plane.raft_members import SilentMember
+from ko_tui.backend.network.control_plane.raft_quorum import NoQuorum, NoServer
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG, component_named
 from ko_tui.i18n import N_, join, tr
@@ -25,14 +29,14 @@ _TITLES = {
     "not_ready": N_("{name} is not ready on {where}"),
 }
 # The problems that follow if a pod of ovn-central is not ready, and if it is down.
-_CENTRAL_UNREADY = ("endpoint.count", "label.dead_pod")
+_CENTRAL_UNREADY = (SeveralEndpoints.key, LabelOnDeadPod.key)
 _CENTRAL_DOWN = (
     *_CENTRAL_UNREADY,
-    "database.silent",
-    "raft.no_quorum",
-    "raft.stale_member",
-    "northd.silent",
-    "northd.none",
+    NoServer.key,
+    NoQuorum.key,
+    SilentMember.key,
+    StandbySilent.key,
+    NoneActive.key,
 )
 
 

@@ -132,7 +132,7 @@ def check_next_hops(model: Model, router: LogicalRouter) -> Iterator[Problem]:
         if isinstance(route, LoopingPolicy):
             loop = OwnHopOfPod if route.priority == POD_GATEWAY_PRIORITY else OwnHop
             yield loop(router, route.match, route.hop, route.priority)
-        elif route.key == DeadRoute.key:
+        elif route.has_valid_hop and route.why != "bfd":
             seen = tr(_UNUSED_ROUTE_TEXTS[route.why], prefix=route.prefix, hop=route.hop)
             variant = DeadTransitRoute if route.why == "transit" else DeadRoute
             yield variant(router, route.prefix, route.hop, seen)

@@ -24,6 +24,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.nodes.tunnels import NoTunnel
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
 
@@ -109,7 +110,7 @@ class Disconnected(Problem, frozen=True):
     pod: str
 
     def explains(self, other: Problem) -> bool:
-        return isinstance(other, (Behind, NoFlows)) or other.key == "chassis.tunnel"
+        return isinstance(other, (Behind, NoFlows)) or other.key == NoTunnel.key
 
 
 class ControllerSilent(Disconnected, frozen=True):
@@ -140,7 +141,7 @@ class Stuck(Problem, frozen=True):
     pod: str
 
     def explains(self, other: Problem) -> bool:
-        return other.key == "chassis.tunnel"
+        return other.key == NoTunnel.key
 
 
 class Behind(Problem, frozen=True):

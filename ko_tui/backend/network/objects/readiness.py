@@ -62,9 +62,13 @@ class Unready(ObjectProblem, frozen=True):
     def related(self) -> Iterable[str]:
         return self.held
 
+    @property
+    def waits_for(self) -> Hashable:
+        return self.link and (self.link.kind, self.link.name)
+
     def explains(self, other: Problem) -> bool:
-        if isinstance(other, Unready) and other.link:
-            return (other.link.kind, other.link.name) == self.subject.identity
+        if isinstance(other, ObjectProblem) and other.waits_for:
+            return other.waits_for == self.subject.identity
         return other.awaits_address in self.held
 
 

@@ -11,6 +11,7 @@ from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.pod_events import awaits_controller
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.links import all_targets, broken_link, is_missing, referrers
 from ko_tui.backend.network.objects.readiness import is_unready
@@ -51,6 +52,10 @@ class BrokenReference(ObjectProblem, frozen=True):
         usual = N_("Create {target} {refers_to}, or correct the reference: {command}")
         return facts | {"fix": tr(_ADVICE.get((self.subject.kind, self.target), usual), **facts)}
 
+    def explains(self, other: Problem) -> bool:
+        ends = self.subject.identity, (self.target, self.refers_to)
+        return isinstance(other, ObjectProblem) and other.waits_for in ends
+
 
 class BrokenPodReference(BrokenReference, frozen=True):
     brief = N_("{target} {refers_to} does not exist")
@@ -72,7 +77,9 @@ def check_references(model: Model, subject: ObjectSubject, item: TypedObject) ->
     """Check that the objects exist that an object refers to. For one that is not ready, that problem names them."""
     if not is_established(model, item) or is_unready(model, item):
         return
-    if (not isinstance(item, Pod) or needs_network(item)) and (link := broken_link(model, item)):
+    if isinstance(item, Pod) and (not needs_network(item) or awaits_controller(item)):
+        return  # for a pod that waits, see ``subnets/refusals``
+    if link := broken_link(model, item):
         field = link.field if link.reference.is_annotation else f"spec.{link.field}"
         variant = BrokenPodReference if subject.kind == "Pod" else BrokenReference
         yield variant(subject, field, link.kind, link.name, tr(link.reference.effect))

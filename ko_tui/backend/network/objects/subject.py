@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import suppress
 from typing import ClassVar
 
@@ -61,10 +61,17 @@ class ObjectProblem(Problem, frozen=True):
     subject: ObjectSubject
     verb: ClassVar[str] = ""
 
+    @property
+    def waits_for(self) -> Hashable:
+        """The kind and the name of the object that is missing or unusable, if that is its reason."""
+        return None
+
     def facts(self) -> dict[str, object]:
         subject = self.subject
         command = {"command": kubectl_command(self.verb, subject.kind, subject.name)} if self.verb else {}
-        return super().facts() | {"kind": subject.kind} | command
+        facts = super().facts()
+        facts.setdefault("kind", subject.kind)
+        return facts | command
 
 
 def kubectl_command(verb: str, kind: str, key: str) -> str:

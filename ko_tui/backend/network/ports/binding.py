@@ -31,6 +31,10 @@ class Unbound(PortProblem, frozen=True):
         "Check ovn-controller on {node}: kubectl ko appctl {node} -t ovn-controller connection-status"
     )
 
+    @property
+    def awaits_chassis(self) -> bool:
+        return self.key == Unbound.key
+
     def affects(self, path: PacketPath) -> bool:
         return path.unbound_port == self.subject.port
 
@@ -88,6 +92,16 @@ class NotStarted(Unbound, frozen=True):
     effect = N_("This is not a network fault.")
     advice = Unexplained.advice
     reason: str
+
+
+class StartFailed(NotStarted, frozen=True):
+    title = N_("The kubelet has not started the pod: {reason}")
+    evidence = "{message}"
+    effect = N_("This is not a network fault. The pod is connected only after this step.")
+    advice = N_("See its events: kubectl describe pod -n {namespace} {name}")
+    message: str
+    namespace: str
+    name: str
 
 
 class GatewayUnbound(Unbound, frozen=True):

@@ -33,6 +33,18 @@ class Missing(PortProblem, frozen=True):
         return True
 
 
+class NotInNorthbound(Missing, frozen=True):
+    evidence = "{port}"
+    effect = N_("It has no network.")
+    advice = N_("Recreate the pod, or check the kube-ovn-controller log.")
+
+
+class NotHandled(NotInNorthbound, frozen=True):
+    advice = N_(
+        "kube-ovn-controller has not handled the pod yet. Read its log, and check that it is running: ko-tui status"
+    )
+
+
 class WrongMac(PortProblem, frozen=True):
     key = "port.mac"
     is_central = True

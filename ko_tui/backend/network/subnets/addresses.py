@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import chain
 
+from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
 from ko_tui.backend.access.kinds.base import AddressHolder
+from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -23,11 +25,15 @@ from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.subnets.claims import (
     Claim,
     OddAddress,
+    layout_of,
     odd_addresses,
     odd_addresses_by_subnet,
     shards_of,
+    why_odd,
 )
+from ko_tui.backend.network.subnets.refusals.pools import foreign_pool
 from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import packed
 
 _REPLICA_ADDRESSES = Index(
     "Pod",
@@ -134,6 +140,17 @@ def check_assigned(model: Model, subject: ObjectSubject, item: AddressHolder) ->
                 yield problem
 
 
+def unusable_addresses(model: Model, nic: Endpoint) -> Iterator[Problem]:
+    """Yield those problems of :func:`check_assigned` that cut a NIC off, without listing the IP objects."""
+    layout = layout_of(model, nic.switch)
+    claim = Claim(IP.kind, nic.lsp, nic.switch, ",".join(nic.ips), nic.pod_key)
+    for address in filter(packed, nic.ips):
+        if layout and (why := why_odd(packed(address), layout, is_first=True)) and why != "excluded":
+            odd = OddAddress(claim, address, why, claim, layout)
+            if problem := _problem_of(model, Outlier.named(IP, nic.lsp), odd):
+                yield problem
+
+
 def _is_lasting(model: Model, odd: OddAddress) -> bool:
     items = (model.object(HOLDER_KINDS[claim.kind], claim.key) for claim in (odd.claim, odd.first))
     return all(item and is_established(model, item) for item in items)
@@ -146,12 +163,20 @@ def _problem_of(model: Model, subject: ObjectSubject, odd: OddAddress) -> Proble
         case "duplicate":
             return DuplicateAddress(*fields, f"{odd.first.holder}, {claim.holder}")
         case "outside":
-            return OutsideSubnet(*fields, odd.layout.cidr_block)
+            return _foreign_pool(model, subject, claim) or OutsideSubnet(*fields, odd.layout.cidr_block)
         case "gateway" if claim.kind != "OvnEip":  # that of the router port itself
             return GatewayAddress(*fields, odd.layout.gateway)
         case "excluded" if _was_chosen(model, claim):
             variant = ExcludedInUnderlay if odd.layout.is_underlay else ExcludedAddress
             return variant(*fields, ", ".join(odd.layout.excluded_ips))
+    return None
+
+
+def _foreign_pool(model: Model, subject: ObjectSubject, claim: Claim) -> Problem | None:
+    if pod := model.object(Pod, claim.pod):
+        for nic in nics_of_pod(pod):
+            if nic.lsp == claim.key:
+                return next(foreign_pool(model, subject, pod, nic.provider), None)
     return None
 
 

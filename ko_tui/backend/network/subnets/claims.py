@@ -5,7 +5,7 @@ They are split into shards by the last bits of an address, so that a changed pod
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import chain
 from operator import attrgetter
@@ -21,6 +21,7 @@ from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.network.objects.subject import describe_holder
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import AddressRanges, packed, split_list
 
@@ -136,13 +137,14 @@ def odd_addresses(model: Model, shard: int) -> Mapping[Hashable, Sequence[OddAdd
             address = packed(text)
             if layout and address and address[-1] % len(SHARDS) == shard:
                 first = owners.setdefault((claim.subnet, address), claim)
-                if why := _why_odd(address, layout, is_first=first is claim):
+                if why := why_odd(address, layout, is_first=first is claim):
                     odd = OddAddress(claim, text, why, first, layout)
                     by_object.setdefault((claim.kind, claim.key), []).append(odd)
     return by_object
 
 
-def _why_odd(address: bytes, layout: SubnetLayout, *, is_first: bool) -> Oddity | None:
+def why_odd(address: bytes, layout: SubnetLayout, *, is_first: bool) -> Oddity | None:
+    """Return why the controller would not choose an address in a subnet, or None."""
     if not is_first:
         return "duplicate"
     if address not in layout.networks:
@@ -162,6 +164,22 @@ def odd_addresses_by_subnet(model: Model) -> Mapping[str, Sequence[OddAddress]]:
     return by_subnet
 
 
+def _held_addresses(item: AddressHolder) -> list[tuple[Hashable, str]]:
+    addresses = (*item.addresses, *item.macs) if isinstance(item, IP) or item.is_assigned else ()
+    return [(packed(address) or address.lower(), item.key) for address in addresses]
+
+
+_HOLDERS = {kind: Index(name, _held_addresses) for name, kind in HOLDER_KINDS.items()}
+
+
+def holders_of(model: Model, address: str, subnets: Collection[str]) -> Iterator[AddressHolder]:
+    """Yield the objects that have an IP or MAC address in some subnets, including those that are being deleted."""
+    for kind, index in _HOLDERS.items():
+        for key in sorted(model.lookup(index, packed(address) or address.lower())):
+            if (item := model.object(kind, key)) and item.subnet in subnets:
+                yield item
+
+
 def why_unassignable(model: Model, item: TypedObject) -> str:
     """Return why a Vip or an EIP cannot get the address that it asks for; "" if the addresses do not show it."""
     if not isinstance(item, AddressHolder):
@@ -170,8 +188,7 @@ def why_unassignable(model: Model, item: TypedObject) -> str:
     for address in filter(packed, item.addresses):
         if layout and layout.networks and packed(address) not in layout.networks:
             return tr("{address} is outside Subnet {name}", address=address, name=item.subnet)
-        for other in claims_in(model, *shards_of([address])):
-            is_rival = other.subnet == item.subnet and (other.kind, other.key) != (item.kind, item.key)
-            if is_rival and packed(address) in map(packed, other.addresses.split(",")):
-                return tr("{address} is assigned to {owner}", address=address, owner=other.holder)
+        for other in holders_of(model, address, [item.subnet]):
+            if (other.kind, other.key) != (item.kind, item.key):
+                return tr("{address} is assigned to {owner}", address=address, owner=describe_holder(other))
     return ""

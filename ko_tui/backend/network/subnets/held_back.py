@@ -9,8 +9,9 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import has_port
 from ko_tui.backend.access.kinds.nodes import Node
-from ko_tui.backend.access.kinds.pods import Namespace, Pod
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.facts import derived, fact
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
@@ -18,6 +19,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.pod_events import needs_address, pending_pods
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
 from ko_tui.backend.network.subnets.claims import layout_of
+from ko_tui.backend.network.subnets.refusals.subject import subnet_names
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import AddressRanges, packed
 
@@ -87,9 +89,8 @@ def _held_nodes(model: Model, subnet: Subnet) -> Iterator[str]:
 
 def _held_pods(model: Model, subnet: Subnet) -> Iterator[str]:
     for pod in _pods_without_address(model):
-        namespace = model.object(Namespace, pod.namespace)
-        names = pod.ovn_annotation("logical_switch") or (namespace or pod).ovn_annotation("logical_switch")
-        if subnet.name in names.split(",") or (not names and subnet.spec.default):
+        names = subnet_names(model, pod, DEFAULT_PROVIDER)
+        if subnet.name in names or (not names and subnet.spec.default):
             yield pod.key
 
 

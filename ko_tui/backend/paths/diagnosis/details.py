@@ -13,7 +13,7 @@ from ko_tui.backend.model.findings import noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names
 from ko_tui.backend.model.packet_findings import warning_note
-from ko_tui.backend.model.state.static_routes import ignored_routes
+from ko_tui.backend.model.state.static_routes import UnusedRoute, ignored_routes
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep
@@ -77,8 +77,19 @@ def _unused_route_notes(trace: TracedPacket, model: Model, cause: Finding | None
     """Return a note for each route or policy that would apply to the packet, but that ovn-northd leaves out."""
     packet = trace.packet
     routes = ignored_routes(model.cluster, trace.flows.stages, src=packet.ip_src, dst=packet.ip_dst)
-    notes = [warning_note(route.key, route.text()) for route in routes]
+    notes = [warning_note(_problem_key(route), route.text()) for route in routes]
     return [note for note in notes if cause is None or note.title != cause.title]
+
+
+def _problem_key(route: UnusedRoute) -> str:
+    """Return the key of the problem that leaves a route unused. Most traces need none of these modules."""
+    from ko_tui.backend.network.control_plane.invalid_rows import InvalidAddress
+    from ko_tui.backend.network.gateways.bfd import BfdDown
+    from ko_tui.backend.network.gateways.routes import DeadRoute
+
+    if not route.has_valid_hop:
+        return InvalidAddress.key
+    return BfdDown.key if route.why == "bfd" else DeadRoute.key
 
 
 def _engine_notes(trace: TracedPacket) -> Sequence[Finding]:

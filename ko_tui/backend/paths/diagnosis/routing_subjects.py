@@ -17,6 +17,7 @@ from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import Routing
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.service_rules import has_other_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
@@ -24,7 +25,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedP
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 
-_EXPLAINED = frozenset({"acl", "service.empty", "ended", "not_served", "to_itself"})
+_EXPLAINED = frozenset({"acl", NoEndpoints.key, "ended", "not_served", "to_itself"})
 """The reasons for a loss that no row of a switch or router can be behind."""
 _CAUSES_FIRST = {"Vpc": -3, "Subnet": -2, "Node": -1}
 

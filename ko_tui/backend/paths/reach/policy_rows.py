@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.question import THIS_QUESTION, question
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import whole_model
-from ko_tui.backend.model.finding import Finding, make_finding
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import AclPassage
 from ko_tui.backend.model.row_subjects import uncompared
@@ -23,7 +23,7 @@ from ko_tui.backend.network.row_checks import filter_subjects
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.i18n import join
+from ko_tui.i18n import join, tr
 
 PolicyDifferences = Mapping[str, Sequence[PolicyDifference]]
 """By the key of a pod or the address of a peer that they concern; for a CIDR, by _ANY_PEER."""
@@ -63,7 +63,8 @@ def failed_comparison(cluster: Cluster) -> list[Finding]:
     """Return the finding that the last :func:`read_policy_differences` failed, if it did. No command runs."""
     cached = cluster.cache.peek(_CACHE_KEY)
     why = cached.value[1] if cached is not None else ""
-    return [make_finding("policies.uncompared", why=why)] if why else []
+    title = tr("Policies could not be compared with OVN: {why}", why=why)
+    return [Finding(Severity.UNKNOWN, "policies.uncompared", title)] if why else []
 
 
 def with_policy_differences(

@@ -1,0 +1,52 @@
+"""The states of an endpoint's network that show how far it was checked, in place of a problem."""
+
+from __future__ import annotations
+
+from enum import Enum
+from functools import cache
+
+from ko_tui.backend.model.finding import Finding, Severity, plain_facts
+from ko_tui.i18n import N_, current_language, tr
+
+
+class RowState(Enum):
+    """Each has a key, a severity and a title."""
+
+    WELL = "network.well", Severity.OK, N_("no known problem")
+    NODE_UNQUERIED = "network.node_unqueried", Severity.SKIPPED, N_("no known problem; node not queried")
+    INSIDE_SKIPPED = "network.inside_skipped", Severity.SKIPPED, N_("OK in OVN; inside not read")
+    CHECKING = "network.checking", Severity.OK, N_("checking connections")
+    UNTRACED = "network.untraced", Severity.UNKNOWN, N_("port is up; connections not traced")
+    UNRECORDED = "network.unrecorded", Severity.OK, N_("node not recorded; port is bound")
+    PORT_ABSENT = "network.port.absent", Severity.INFO, N_("no port at that time")
+    INSIDE_UNREAD = (
+        "network.inside_unread",
+        Severity.UNKNOWN,
+        N_("port is up; addresses inside the pod could not be read"),
+    )
+    CANCELLED = "network.cancelled", Severity.UNKNOWN, N_("not checked: cancelled")
+    UNREAD = "network.unread", Severity.UNKNOWN, N_("{name} could not be read")
+    OTHER_CNI = "network.other_cni", Severity.INFO, N_("not checked: from another CNI")
+    STARTING = "network.starting", Severity.UNKNOWN, N_("not connected yet")
+    UNEXPLAINED = "network.unexplained", Severity.UNKNOWN, N_("not connected; ko-tui why shows the cause")
+    NODE_UNREAD = "network.node_unread", Severity.UNKNOWN, N_("its node does not respond")
+    CONTAINERS = "network.containers", Severity.INFO, N_("connected; its containers have not started")
+    OLD = "connection.old", Severity.OK, N_("OK {age}")
+
+    @property
+    def key(self) -> str:
+        return self.value[0]
+
+    def finding(self) -> Finding:
+        """Return it in the current language, as one object for all rows."""
+        return _shared(self, current_language())
+
+    def with_details(self, evidence: str = "", **facts: str) -> Finding:
+        """Return it with its evidence, and with the values of its title."""
+        key, severity, title = self.value
+        return Finding(severity, key, tr(title, **facts), evidence, facts=plain_facts(facts))
+
+
+@cache
+def _shared(state: RowState, _language: str) -> Finding:
+    return state.with_details()

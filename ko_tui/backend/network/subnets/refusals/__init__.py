@@ -1,0 +1,1 @@
+"""Why kube-ovn-controller does not set up a pod."""

@@ -1,0 +1,230 @@
+"""Find what a pod asks for that kube-ovn-controller cannot give it: a network, a subnet, a pool or an address.
+
+The controller's error often is one word, such as AddressConflict, and a snapshot does not have it. So the objects are
+checked too, in the controller's order (Kube-OVN 1.14 to 1.16, pkg/controller/pod.go and pkg/util/validator.go).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+
+from ko_tui.backend.access.cluster.endpoints import nics_of_pod
+from ko_tui.backend.access.cluster.pods import CONTROLLER
+from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
+from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.pod_annotations import parse_attachments
+from ko_tui.backend.model.state.pod_events import awaits_controller
+from ko_tui.backend.model.state.pod_messages import ComponentMessages, controller_errors, failed_attempt
+from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.network.subnets.refusals.addresses import AddressRequest
+from ko_tui.backend.network.subnets.refusals.annotations import (
+    MissingObject,
+    invalid_annotations,
+    missing_vip,
+    unusable_attachments,
+)
+from ko_tui.backend.network.subnets.refusals.pools import foreign_pool, unusable_pools
+from ko_tui.backend.network.subnets.refusals.subject import (
+    CONFLICT,
+    NO_ADDRESS,
+    OUT_OF_RANGE,
+    PendingPod,
+    Refusal,
+    find_named,
+    requested,
+    subnet_names,
+)
+from ko_tui.backend.network.subnets.refusals.subnets import (
+    UnreadySubnet,
+    full_subnets,
+    lacking_subnet,
+    pooled_subnet,
+    unready_subnets,
+)
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import is_plain_address
+from ko_tui.util.regex import regex
+
+ERROR_MAX_AGE = 60.0  # seconds for which an open screen keeps the error of a pod
+_NOT_FOUND = regex(r'(\w+)\.kubeovn\.io "([^"]+)" not found')
+_NO_SWITCH = regex(r'not found logical switch "([^"]+)"')
+
+
+class Refused(Refusal, frozen=True):
+    key = "pod.refused"
+    title = N_("kube-ovn-controller cannot set up the pod: {error}")
+    advice = N_("Fix the reported error. kube-ovn-controller then sets up the pod automatically.")
+    error: str
+
+
+class RefusedAddress(Refused, frozen=True):
+    title = N_("The IP or MAC address that the pod requests is in use")
+    evidence = "{error}"
+    advice = N_("Choose another address. To find the owner of an address: ko-tui whois ADDRESS")
+    errors = (CONFLICT,)
+
+
+class RefusedRange(Refused, frozen=True):
+    title = N_("The address that the pod requests is outside its subnet")
+    evidence = "{error}"
+    advice = N_(
+        "Choose an address in that range, or set the correct subnet in the pod's logical_switch annotation."
+    )
+    errors = (OUT_OF_RANGE,)
+
+
+class RefusedAsFull(Refused, frozen=True):
+    title = N_("The pod's subnet or pool has no free address for it")
+    evidence = "{error}"
+    advice = N_(
+        "Check the free addresses, the excludeIps and the IPPools of the subnet: kubectl get subnets,ippools"
+    )
+    errors = (NO_ADDRESS,)
+
+
+class RefusedJoin(Refused, frozen=True):
+    title = N_("The pod uses the subnet that is reserved for nodes")
+    evidence = "{error}"
+    advice = N_("Specify another subnet in the pod's logical_switch annotation, then recreate the pod.")
+    errors = ("NodeSwitch subnet",)
+
+
+class NotFound(Refusal, frozen=True):
+    key = "pod.dependency"
+    title = N_("{kind} {name} does not exist")
+    evidence = "{error}"
+    advice = N_("Create the {kind}, or correct the name where it is used.")
+    kind: str
+    name: str
+    error: str
+
+
+class CreatedLate(NotFound, frozen=True):
+    title = N_("{kind} {name} did not exist when kube-ovn-controller last tried")
+    advice = N_("It exists now. Wait for the next attempt, or recreate the pod.")
+
+
+@PendingPod.check_kinds(Pod)
+def check_request(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
+    """Check why the controller has not set up a pod. A full subnet is reported by its own check."""
+    is_of_other_cni = model.flags.non_primary_cni_mode and pod.annotations.keys().isdisjoint(
+        NETWORK_ANNOTATIONS
+    )
+    if awaits_controller(pod) and not is_of_other_cni:
+        problem = find_refusal(model, subject, pod, _pod_error(model, pod.key), partial(_subnet_error, model))
+        if isinstance(problem, Refusal):
+            yield problem
+
+
+@fact("Event")
+def _pod_error(model: Model, key: str) -> str:
+    pod = model.object(Pod, key)
+    if pod is None:
+        return ""
+    messages = ComponentMessages(model.cluster, CONTROLLER, pod)
+    cache = model.cluster.cache
+    return cache.get(("pod error", key, pod.uid), lambda: messages.failure, max_age=ERROR_MAX_AGE).value
+
+
+@fact("logs")
+def _subnet_error(model: Model, name: str) -> str:
+    return failed_attempt(controller_errors(model.cluster), "subnet", name)
+
+
+def find_refusal(
+    model: Model, subject: ObjectSubject, pod: Pod, error: str, subnet_error: Callable[[str], str]
+) -> Problem | None:
+    """Return why the controller does not set up a pod; None if neither its ``error`` nor the objects show a reason.
+
+    The error decides among the reasons in the objects. ``subnet_error`` returns the controller's last error about a
+    Subnet, whose status may not have it. Raises UnreadError if there is no reason, and an object was not read.
+    """
+    unread = None
+    for check in _object_checks(model, subject, pod):
+        try:
+            if problem := next((item for item in check if not error or _is_confirmed(item, error)), None):
+                return problem
+        except UnreadError as failure:
+            unread = failure
+    if error:
+        return _refusal_in_error(model, subject, pod, error, subnet_error)
+    if unread:
+        raise unread
+    return None
+
+
+def _is_confirmed(problem: Problem, error: str) -> bool:
+    return problem.is_confirmed_by(error) if isinstance(problem, Refusal) else NO_ADDRESS in error
+
+
+def _refusal_in_error(
+    model: Model, subject: ObjectSubject, pod: Pod, error: str, subnet_error: Callable[[str], str]
+) -> Refusal:
+    subnet = pod.ovn_annotation("logical_switch") if "NoSubnet" in error else ""
+    if switch := _NO_SWITCH.search(error):
+        subnet = switch[1]
+    if subnet:
+        why = subnet_error(subnet) or tr("kube-ovn-controller has not set it up")
+        return UnreadySubnet(subject, subnet, why)
+    missing = _NOT_FOUND.search(error)
+    for name, kind in KUBE_OVN_KINDS.items():
+        if missing and name.lower() == missing[1]:
+            variant = CreatedLate if read_or(None, find_named, model, kind, missing[2]) else NotFound
+            return variant(subject, name, missing[2], error)
+    variants = (RefusedAddress, RefusedRange, RefusedAsFull, RefusedJoin, Refused)
+    refusals = (variant(subject, error) for variant in variants)
+    return next(refusal for refusal in refusals if refusal.is_confirmed_by(error))
+
+
+def _object_checks(model: Model, subject: ObjectSubject, pod: Pod) -> list[Iterator[Problem]]:
+    attachments = [item for key in NETWORK_ANNOTATIONS for item in parse_attachments(pod, key) or ()]
+    providers = [f"{item.name}.{item.namespace}{end}" for item in attachments for end in (".ovn", "")]
+    return [
+        filter(None, (lacking_subnet(model, subject, pod, nic.provider) for nic in nics_of_pod(pod))),
+        invalid_annotations(subject, pod, [DEFAULT_PROVIDER, *providers]),
+        unusable_attachments(model, subject, attachments),
+        missing_vip(model, subject, pod),
+        *(_check_nic(model, subject, pod, provider) for provider in (*providers, DEFAULT_PROVIDER)),
+    ]
+
+
+def _check_nic(model: Model, subject: ObjectSubject, pod: Pod, provider: str) -> Iterator[Problem]:
+    if pod.ovn_annotation("allocated", provider):
+        return
+    subnets = []
+    for name in subnet_names(model, pod, provider):
+        if subnet := find_named(model, Subnet, name):
+            subnets.append(subnet)
+        else:
+            yield MissingObject(subject, "Subnet", name, f"{provider}.kubernetes.io/logical_switch")
+    if subnets:
+        yield from unready_subnets(model, subject, subnets)
+        yield from _check_allocation(model, subject, pod, provider, subnets)
+
+
+def _check_allocation(
+    model: Model, subject: ObjectSubject, pod: Pod, provider: str, subnets: Sequence[Subnet]
+) -> Iterator[Problem]:
+    request = partial(AddressRequest, model, subject, pod, subnets)
+    if addresses := pod.ovn_annotation("ip_address", provider):
+        yield from request(f"{provider}.kubernetes.io/ip_address").check_addresses(addresses)
+    else:
+        yield from full_subnets(model, subject, subnets)
+        pools = requested(model, pod, provider, "ip_pool")
+        annotation = f"{provider}.kubernetes.io/ip_pool"
+        if is_plain_address(pools.replace(";", ",").partition(",")[0].strip()):
+            yield from request(annotation).check_list(pools)
+        elif pools:
+            yield from foreign_pool(model, subject, pod, provider)
+            yield from unusable_pools(model, subject, pools.split(","), annotation)
+        else:
+            yield from pooled_subnet(model, subject, subnets[0])
+    if mac := pod.ovn_annotation("mac_address", provider):
+        yield from request(f"{provider}.kubernetes.io/mac_address").check_unused(mac.lower())

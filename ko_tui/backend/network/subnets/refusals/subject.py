@@ -1,0 +1,116 @@
+"""The pods that wait for kube-ovn-controller, and what all reasons for that share."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import count
+from typing import ClassVar, Self
+
+from msgspec.structs import astuple
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
+from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.ips import IPPool
+from ko_tui.backend.access.kinds.pods import Namespace, Pod
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds
+from ko_tui.backend.model.state.pod_annotations import OBJECT_NAME
+from ko_tui.backend.model.state.pod_events import awaits_controller, pending_pods
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus, Outlier
+from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import split_list
+from ko_tui.util.regex import regex
+
+MAX_EXPLAINED = 20  # pods without a network whose cause is looked up: each may need a request for its events
+# The errors of the controller's pkg/ipam.
+NO_ADDRESS = "NoAvailableAddress"
+CONFLICT = "AddressConflict"
+OUT_OF_RANGE = "AddressOutOfRange"
+
+
+class PendingPod(ObjectSubject, frozen=True):
+    """A pod that the controller should have set up by now. It depends on its namespace, subnets and pool."""
+
+    @classmethod
+    def all(cls, model: Model) -> Iterator[Self]:
+        return (cls(nic.pod_key, nic.node, Pod.kind) for nic in _overdue_pods(model))
+
+    def depends_on(self, model: Model) -> Iterator[Subject]:
+        with suppress(UnreadError):  # its check reports that
+            if pod := model.object(Pod, self.name):
+                yield Outlier.named(Namespace, pod.namespace)
+                for nic in nics_of_pod(pod):
+                    for name in subnet_names(model, pod, nic.provider):
+                        yield from (ObjectStatus.named(Subnet, name), Outlier.named(Subnet, name))
+                    if pool := find_named(model, IPPool, requested(model, pod, nic.provider, "ip_pool")):
+                        yield ObjectStatus.of(pool)
+
+
+class Refusal(ObjectProblem, frozen=True):
+    """A reason why a pod gets no network. The controller's error then contains one of ``errors``."""
+
+    errors: ClassVar[tuple[str, ...]] = ("",)
+    is_central = True
+    effect = N_("No network for {pods}.")
+
+    @property
+    def group(self) -> Hashable:
+        return type(self), astuple(self)[1:]  # all but the subject
+
+    @property
+    def related(self) -> Iterable[str]:
+        return (self.subject.name,)
+
+    def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
+        return {"pods": join_first([problem.label for problem in group], ", ")}
+
+    def explains(self, other: Problem) -> bool:
+        return other.awaits_address == self.subject.name
+
+    def is_confirmed_by(self, error: str) -> bool:
+        """Return whether an error of the controller can have this reason."""
+        return any(word.format_map(self.facts()) in error for word in self.errors)
+
+
+@fact("Pod")
+def _overdue_pods(model: Model) -> Sequence[Endpoint]:
+    waiting = filter(awaits_controller, pending_pods(model.cluster))
+    overdue = (pod for pod in waiting if scheduled_seconds(model.cluster, pod) > STARTUP_SECONDS)
+    return workloads_in_turn(nics_of_pod(pod)[0] for pod in overdue)[:MAX_EXPLAINED]
+
+
+def workloads_in_turn(endpoints: Iterable[Endpoint]) -> list[Endpoint]:
+    """Return the first endpoint of each workload, then the second of each, and so on: replicas share their cause."""
+    turns: dict[tuple[str, str], Iterator[int]] = defaultdict(count)
+    return sorted(endpoints, key=lambda endpoint: next(turns[endpoint.namespace, endpoint.workload]))
+
+
+def requested(model: Model, pod: Pod, provider: str, name: str) -> str:
+    """Return an annotation of a NIC, or else that of its namespace, or ""."""
+    if own := pod.ovn_annotation(name, provider):
+        return own
+    namespace = model.object(Namespace, pod.namespace)
+    return namespace.ovn_annotation(name, provider) if namespace else ""
+
+
+def subnet_names(model: Model, pod: Pod, provider: str) -> Sequence[str]:
+    """Return the subnets that a NIC may get its address from. They need not exist."""
+    names = split_list(requested(model, pod, provider, "logical_switch"))
+    if names or provider == DEFAULT_PROVIDER:
+        return names
+    return [subnet.name for subnet in model.objects(Subnet) if subnet.provider == provider]
+
+
+def find_named(model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
+    """Return the object that an annotation names; None if it does not exist, or no object can have that name."""
+    parts = key.split("/", 1) if kind.resource.namespaced else [key]
+    return model.object(kind, key) if all(map(regex(OBJECT_NAME).fullmatch, parts)) else None
