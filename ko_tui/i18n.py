@@ -67,6 +67,11 @@ class Phrase(str):
         """The English text, as a plain string."""
         return str(self.in_language(ENGLISH))
 
+    @property
+    def named_values(self) -> Mapping[str, Any]:
+        """The values of its placeholders; none for the result of :func:`join`."""
+        return {} if "part0" in self.values else self.values
+
     def in_language(self, language: str) -> Phrase:
         """Return the same text in another language."""
         if language == self.language:

@@ -62,7 +62,7 @@ def render_map(result: MapResult, query: NetworkMap, page: Page) -> list[Line]:
 
 def map_lines(entries: Sequence[MapEntry], width: int) -> list[Line]:
     """Return the number of problems with the first of them, and then the whole map."""
-    summary: Piece = (tr("No problems found"), "good")
+    summary: Piece = (tr("No problems found in VPCs, subnets or gateways"), "good")
     if problems := distinct_problems(entries):
         first = next(filter(is_serious, problems), problems[0])
         count = plural(

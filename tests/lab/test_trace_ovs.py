@@ -311,7 +311,7 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
     ("change", "back", "key"),
     [
         ("route del default", "route add default via 10.16.0.1", "pod_route"),
-        ("link set eth0 address 00:00:00:20:b3:99", "link set eth0 address {mac}", "pod_mac"),
+        ("link set eth0 address 00:00:00:20:b3:99", "link set eth0 address {mac}", "pod.mac"),
     ],
 )
 def test_what_the_pod_itself_does_not_send_is_told(

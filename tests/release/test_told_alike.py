@@ -133,7 +133,7 @@ STATES = {
         [f"lrp-set-gateway-chassis {EXTERNAL} {NODES[2].chassis} 100"],
         "default/dhcp-pod 203.0.113.1 icmp",
         False,
-        "no_gateway",
+        "router.no_gateway",
         "has no gateway node",
     ),
     "an endpoint that is disabled": State(

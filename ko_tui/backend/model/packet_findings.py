@@ -1,9 +1,9 @@
-"""Findings about a traced packet. Their texts are ``end.KEY`` and ``next.KEY`` in texts/explain.toml."""
+"""Findings about a traced packet."""
 
 from __future__ import annotations
 
-from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.catalog import has_text, text_for
+from ko_tui.backend.model.finding import Finding, Severity, plain_facts
+from ko_tui.i18n import Phrase
 from ko_tui.ovn.verdict import Verdict
 
 SKIPS_POLICY = "skips_policy"  # the fact that a connection meets a policy that is not enforced as specified
@@ -18,19 +18,15 @@ SEVERITY_OF = {
 }
 
 
-def packet_finding(key: str, verdict: Verdict | None, /, **facts: object) -> Finding:
-    """Return the finding ``key`` with ``facts`` in its texts. Without a verdict, it is a warning beside the trace."""
-    severity = Severity.WARNING if verdict is None else SEVERITY_OF[verdict]
-    title = text_for(f"end.{key}", **facts)
-    next_step = text_for(f"next.{key}", **facts) if has_text(f"next.{key}") else ""
-    return Finding(severity, key, title, next_step=next_step, facts=facts, verdict=verdict)
-
-
 def verdict_finding(
-    key: str, verdict: Verdict, title: str, next_step: str = "", /, **facts: object
+    key: str, verdict: Verdict | None, title: str, next_step: str = "", /, **facts: object
 ) -> Finding:
-    """Return a finding that decides a verdict, with texts that the caller has made."""
-    return Finding(SEVERITY_OF[verdict], key, title, next_step=next_step, facts=facts, verdict=verdict)
+    """Return a finding that decides a verdict; without one, a warning. The values in its texts are facts too."""
+    severity = Severity.WARNING if verdict is None else SEVERITY_OF[verdict]
+    for text in (title, next_step):
+        if isinstance(text, Phrase) and not text.context:
+            facts = plain_facts(text.named_values) | facts
+    return Finding(severity, key, title, next_step=next_step, facts=facts, verdict=verdict)
 
 
 def warning_note(key: str, text: str, /, **facts: object) -> Finding:

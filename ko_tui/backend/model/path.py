@@ -86,6 +86,7 @@ class PacketPath(Struct, frozen=True, kw_only=True):
     missing_nat: tuple[str, str] | None = (
         None  # the kind and name of the EIP or rule that its gateway pod lacks
     )
+    untranslated: tuple[str, str] = ("", "")  # the external router port that it passes, and its source there
     is_filtered: bool = False  # an ACL drops it
     acls: AclPassage | None = None  # this and the next are set only for the checks of northbound rows
     routing: Routing | None = None

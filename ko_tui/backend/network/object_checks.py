@@ -1,4 +1,4 @@
-"""The subjects of ``objects/``, ``subnets/`` and ``gateways/``. Importing this registers all their checks."""
+"""The subjects of ``objects/``, ``subnets/``, ``services/`` and ``gateways/``. This registers their checks."""
 
 from __future__ import annotations
 
@@ -8,19 +8,24 @@ from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.network.gateways import bfd, bgp, nat, routes, subnet_gateways, vips
 from ko_tui.backend.network.objects import deletions, events, readiness, references
 from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
-from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests
+from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints
+from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests, vpcs
 from ko_tui.i18n import N_
 
 __all__ = [
     "addresses",
     "counters",
     "deletions",
+    "health_check_sources",
     "held_back",
     "ip_objects",
+    "load_balancer_pods",
+    "lost_endpoints",
     "manifests",
     "readiness",
     "references",
     "vips",
+    "vpcs",
 ]
 
 TOPOLOGY: tuple[type[Subject], ...] = (

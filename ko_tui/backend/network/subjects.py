@@ -19,7 +19,6 @@ from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.object_checks import AUDITS, TOPOLOGY
 from ko_tui.backend.network.ports.subject import Nic, Port
-from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints  # noqa: F401
 
 CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets, RowBatch)
 

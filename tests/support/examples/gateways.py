@@ -96,7 +96,16 @@ def add_speaker(
         cluster.edit_output(NODE, "gobgp", partial(_recorded, f"bgp/{output}"))
 
 
+def _remove_gateway_nodes(cluster: ChangedCluster) -> None:
+    cluster.set_south("Port_Binding", "logical_port=cr-ovn-cluster-external", logical_port="other")
+    for flow in cluster.session.database("sb").table("Logical_Flow").containing("cr-ovn-cluster-external"):
+        cluster.set_south("Logical_Flow", f"_uuid={flow['_uuid']}", match="0")
+
+
 EXAMPLES = [
+    Example(
+        routes.NatWithoutGateway, "ovn-cluster", _remove_gateway_nodes, "default/dhcp-pod 8.8.8.8 tcp 443"
+    ),
     Example(
         subnet_gateways.NoGatewayNode,
         "ovn-default",

@@ -8,6 +8,7 @@ from ko_tui.backend.access.source import ENDPOINT_SLICES
 from ko_tui.backend.network.services.backends import slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
+from ko_tui.backend.network.services.health_checks import Offline
 from ko_tui.backend.network.services.load_balancer_pods import NoExternalAddress
 from ko_tui.backend.network.services.lost_endpoints import SelectorChanged
 from tests.support.changed_rows import ChangedCluster
@@ -48,7 +49,21 @@ def check_from_gateway(cluster: ChangedCluster) -> None:
     cluster.insert_south("Service_Monitor", **monitor)
 
 
+def fail_health_check(cluster: ChangedCluster, *, vip: str = "10.96.0.100:80", **monitor: Any) -> None:
+    """Set a backend of the Service web offline, with the flow that ovn-northd writes if no backend is left."""
+    parent = ("Load_Balancer", "cluster-tcp-loadbalancer", "health_check")
+    cluster.insert("Load_Balancer_Health_Check", {"vip": vip}, parent)
+    cluster.insert_south(
+        "Service_Monitor", **{"ip": "10.16.0.13", "port": 8080, "status": "offline", **monitor}
+    )
+    for flow in (
+        cluster.session.database("sb").table("Logical_Flow").containing("ct.new && ip4.dst == 10.96.0.100 ")
+    ):
+        cluster.set_south("Logical_Flow", f"_uuid={flow['_uuid']}", actions="drop;")
+
+
 EXAMPLES = [
+    Example(Offline, WEB, fail_health_check, "default/server svc/default/web tcp 80"),
     Example(NoEndpoints, "default/empty", lambda _: None, "default/client svc/default/empty tcp 80"),
     Example(SelectorChanged, WEB, change_selector),
     Example(NoExternalAddress, WEB, request_load_balancer),

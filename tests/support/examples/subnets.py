@@ -6,9 +6,9 @@ import json
 from collections.abc import Callable
 
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
-from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests
+from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests, vpcs
 from tests.support.changed_rows import ChangedCluster
-from tests.support.problem_examples import Example, patched
+from tests.support.problem_examples import ESTABLISHED, Example, patched
 
 POD = "default/web-1"
 IP_NAME = "web-1.default"
@@ -50,7 +50,22 @@ def _count(**status: object) -> Callable[[ChangedCluster], None]:
     return patched("Subnet", "external", status=status)
 
 
+_ONE_WAY = patched(
+    "Vpc", "vpc2", spec={"vpcPeerings": [{"remoteVpc": "ovn-cluster", "localConnectIP": "169.254.0.1/30"}]}
+)
+
+
+def _overlap(cluster: ChangedCluster) -> None:
+    for name in ("first", "second"):
+        cluster.add_object(
+            "Subnet", {"metadata": {"name": name, **ESTABLISHED}, "spec": {"cidrBlock": "10.99.0.0/24"}}
+        )
+
+
 EXAMPLES = [
+    Example(vpcs.OneWayPeering, "vpc2", _ONE_WAY),
+    Example(vpcs.PeersOverlap, "vpc2", _ONE_WAY),
+    Example(vpcs.SubnetsOverlap, "second", _overlap),
     Example(addresses.OutsideSubnet, IP_NAME, _assign("10.99.0.1")),
     Example(addresses.GatewayAddress, IP_NAME, _assign("10.16.0.1")),
     Example(addresses.ExcludedAddress, IP_NAME, _exclude),

@@ -375,22 +375,6 @@ def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address:
     assert (found["default/server"], found["default/client"]) == ((f"{address}:8080",), ())
 
 
-@pytest.mark.parametrize("port", [8080, 9090])
-def test_endpoints_that_the_health_check_of_ovn_has_taken_out_are_named(port: int) -> None:
-    where = ('match="ct.new && ip4.dst == 10.96.0.101 && tcp.dst == 80"',)
-    (row,) = changed_model().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
-    session = changed_model(("sb", "Logical_Flow", str(row["_uuid"]), {"actions": "drop;"}))
-    monitor = {"ip": "10.16.0.10", "port": port, "protocol": "tcp", "status": "offline"}
-    databases = uncached(session)._databases
-    databases["sb"] = databases["sb"].changed([("Service_Monitor", str(row["_uuid"]), monitor)])
-    explained = traced(session, "default/server svc/default/hairpin tcp 80").explained
-    told = "OVN's health check has removed the endpoints of svc/default/hairpin: 10.16.0.10."
-    assert (explained.headline == told) is (port == 8080)
-    found = reach(session, parse_words(["all", "svc/default/hairpin", "tcp", "80"]))
-    assert any(one.why == told for one in found) is (port == 8080)
-    assert not any(one.reached for one in found)
-
-
 def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
     """As OvnDnatRule makes it; real connections: tests/release/test_told_alike.py."""
     session = changed_model()

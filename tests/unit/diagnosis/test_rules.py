@@ -12,7 +12,7 @@ from ko_tui.backend.access.source import ExecTimeoutError, ForbiddenError, NotFo
 from ko_tui.backend.model import ports
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.state.port_bindings import PortBindings
-from ko_tui.backend.paths.diagnosis import endpoint_rules, route_rules, service_rules
+from ko_tui.backend.paths.diagnosis import endpoint_rules, exit_rules, route_rules, service_rules
 from ko_tui.backend.paths.diagnosis.details import TUNNEL_NOT_SHOWN
 from ko_tui.backend.paths.diagnosis.model import flow_notes
 from ko_tui.backend.paths.diagnosis.rules import RULES, decide, diagnose, logical_flows
@@ -76,7 +76,7 @@ CASES = {
     "other_port": (endpoint_rules.other_port, delivered(to="third.default"), Verdict.DROPPED),
     "to_itself": (endpoint_rules.to_itself, delivered(CLIENT), Verdict.DELIVERED),
     "answer": (endpoint_rules.reply, delivered(ct=("est,rpl",)), None),
-    "leaves": (route_rules.leaves_ovn, delivered(OUTSIDE, to="node-node1"), Verdict.LEFT),
+    "leaves": (exit_rules.leaves_ovn, delivered(OUTSIDE, to="node-node1"), Verdict.LEFT),
     "next_hops": (
         route_rules.unequal_next_hops,
         replace(delivered(), observed=Observations(ecmp=EcmpSplit(1, 2, Verdict.DROPPED, "no route"))),
@@ -191,6 +191,6 @@ def test_a_reply_that_is_routed_out_needs_no_snat(
     bindings = PortBindings({})
     bindings.networks["localnet.net"] = "provider"
     monkeypatch.setattr(route_rules, "known_bindings", lambda _: bindings)
-    finding = route_rules.leaves_untranslated(delivered(to="localnet.net", ct=(state,)), Model(None))
+    finding = exit_rules.leaves_untranslated(delivered(to="localnet.net", ct=(state,)), Model(None))
     assert finding is not None
     assert finding.key == key

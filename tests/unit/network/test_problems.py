@@ -11,6 +11,7 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.source import ExecTimeoutError
+from ko_tui.backend.commands.inventory.network_map import NetworkMap
 from ko_tui.backend.commands.inventory.pods import Pods
 from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.status.query import Status
@@ -22,6 +23,9 @@ from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowBatch
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.gateways.nat import NatGatewayPod
+from ko_tui.backend.network.objects.events import WarnedObject
+from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words
@@ -89,6 +93,23 @@ def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
         (result,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
         assert result.key == key
         assert not result.reached
+
+
+def examples_of(*packages: str) -> pytest.MarkDecorator:
+    chosen = [example for example in EXAMPLES if example.problem.__module__.split(".")[3] in packages]
+    return pytest.mark.parametrize("example", chosen, ids=str)
+
+
+@examples_of("objects", "subnets", "services", "gateways")
+@pytest.mark.sample(every=4)
+def test_map_marks_the_objects_that_it_shows(cluster: ChangedCluster, example: Example) -> None:
+    example.change(cluster)
+    problem = problem_of(example, check_everything(Model(cluster.session), example))
+    needs_more = isinstance(problem.subject, NatGatewayPod | WarnedObject)  # commands in pods, or events
+    if problem.owner and problem.owner.kind in CHECKED_KINDS and not needs_more:
+        entries = (entry for top in NetworkMap().run(cluster.session).entries for entry in top.walk())
+        shown = [entry for entry in entries if entry.ref == problem.owner]
+        assert not shown or any(problem.key in keys(entry.problems) for entry in shown)
 
 
 @each_example

@@ -8,9 +8,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.node_counters import has_dropped
-from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.state.northd import vlan_setting
-from ko_tui.backend.network.services import health_checks
 from ko_tui.ovn.output.dump_flows import parse_line
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions
@@ -18,7 +16,6 @@ from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_model import Change, changed_model
 from tests.support.folders import FIXTURES
-from tests.support.saved import uncached
 
 CT_TRANSLATION = FIXTURES / "southbound" / "acl-ct-translation-26.09.db.gz"
 
@@ -60,36 +57,6 @@ def test_the_advice_for_a_vlan(release: str, requested: int | None, vlan: int, s
         release, ("nb", "Logical_Switch_Port", port, {"tag_request": requested or ["set", []]})
     )
     assert vlan_setting(cluster, port, vlan) == setting
-
-
-@pytest.mark.parametrize(
-    ("release", "protocol", "age", "wait"),
-    [
-        ("26.09.0", "tcp", 5, 10),
-        ("26.09.0", "tcp", 30, 0),
-        ("26.09.0", "udp", 30, 45),
-        ("26.03.1", "tcp", 5, 0),
-    ],
-)
-def test_a_new_endpoint_waits_for_its_health_checks(
-    monkeypatch: pytest.MonkeyPatch, release: str, protocol: str, age: int, wait: int
-) -> None:
-    monkeypatch.setattr(health_checks, "seconds_since", lambda _cluster, _time: age)
-    cluster = on_release(release)
-    options = ["map", [["interval", "5"], ["success_count", "3"], ["timeout", "20"]]]
-    monitor = {
-        "ip": "10.16.0.10",
-        "port": 8080,
-        "protocol": protocol,
-        "status": "offline",
-        "options": options,
-    }
-    databases = uncached(cluster)._databases
-    databases["sb"] = databases["sb"].changed(
-        [("Service_Monitor", "6f1d5b0e-1111-4222-8333-444455556666", monitor)]
-    )
-    service = find_destination(cluster, "svc/default/hairpin", "")
-    assert health_checks.offline_endpoints(cluster, service) == (["10.16.0.10"], wait)
 
 
 def test_the_egress_tables_are_where_lookups_used_to_be() -> None:

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.paths.diagnosis.exit_rules import leaves_ovn
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.paths.diagnosis.next_steps import steps_by_flows
-from ko_tui.backend.paths.diagnosis.route_rules import leaves_ovn
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line

@@ -49,8 +49,5 @@ def all_problems(entries: Sequence[MapEntry]) -> list[Finding]:
 
 
 def distinct_problems(entries: Sequence[MapEntry]) -> list[Finding]:
-    """Return the problems to count, without notes. An overlap is marked on each of its objects, but counts once."""
-    numbered = enumerate(problem for problem in all_problems(entries) if problem.severity not in NOTES)
-    return list(
-        {(problem.key, problem.facts.get("group", index)): problem for index, problem in numbered}.values()
-    )
+    """Return the problems to count, without notes."""
+    return [problem for problem in all_problems(entries) if problem.severity not in NOTES]

@@ -7,10 +7,7 @@ Sources: Kube-OVN's API reference (kubeovn.io/v1). The active gateway node is th
 from __future__ import annotations
 
 import sys
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-
-from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -39,14 +36,12 @@ from ko_tui.backend.model.ports import all_endpoints
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.state.chassis import node_names
 from ko_tui.backend.network.nodes.conditions import NotReady
-from ko_tui.backend.network.objects.references import BrokenReference
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
+from ko_tui.backend.network.subnets.vpcs import MAX_OVERLAPS_NAMED, overlapping_vpcs
 from ko_tui.i18n import abbreviate, plural, tr
 from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
-
-MAX_OVERLAPS_NAMED = 3
 
 
 class MapResult(Result, frozen=True):
@@ -109,7 +104,7 @@ def _vpc_entries(model: Model) -> list[MapEntry]:
         vpc.entries += _nat_gateways(model, vpc.name)
         vpc.entries += _peerings(model, vpc.name)
         _sum_up(vpc, default_vpc)
-    _add_overlaps(subnets, vpcs)
+        vpc.problems += _overlap_notes(model, vpc)
     return sorted(vpcs.values(), key=lambda vpc: (vpc.name != default_vpc, vpc.name))
 
 
@@ -301,16 +296,7 @@ def _peerings(model: Model, name: str) -> Iterator[MapEntry]:
     if name not in vpcs:
         return
     for peering in vpcs[name].spec.vpc_peerings:
-        remote = peering.remote_vpc
-        entry = MapEntry("peering", remote, peering.local_address, ref=ObjectRef("Vpc", name))
-        if remote not in vpcs:
-            entry.problems.append(
-                map_problem(BrokenReference.key, name, tr("VPC {name} does not exist", name=remote))
-            )
-        elif all(back.remote_vpc != name for back in vpcs[remote].spec.vpc_peerings):
-            text = tr("VPC {name} has no matching peering: no packets pass", name=remote)
-            entry.problems.append(map_problem("peering.one_way", name, text))
-        yield entry
+        yield MapEntry("peering", peering.remote_vpc, peering.local_address, ref=ObjectRef("Vpc", name))
 
 
 def _provider_entry(model: Model, provider: ProviderNetwork) -> MapEntry:
@@ -331,56 +317,8 @@ def _vlan_entry(model: Model, vlan: Vlan) -> MapEntry:
     return _entry(model, "vlan", "Vlan", vlan.name, details=details)
 
 
-def _add_overlaps(subnets: Sequence[tuple[str, MapEntry]], vpcs: Mapping[str, MapEntry]) -> None:
-    """Add a problem to subnets that overlap in one VPC, and to VPCs that overlap. Each subnet comes with its VPC."""
-    overlapping_vpcs: dict[str, set[str]] = defaultdict(set)
-    for index, other_indexes in _overlaps([entry.address for _, entry in subnets]).items():
-        vpc, subnet = subnets[index]
-        others = [subnets[other] for other in other_indexes]
-        overlapping_vpcs[vpc].update(other_vpc for other_vpc, _ in others if other_vpc != vpc)
-        if siblings := {other.name for other_vpc, other in others if other_vpc == vpc}:
-            text = tr(
-                "Overlaps {names} in the same VPC: routes are ambiguous",
-                names=abbreviate(sorted(siblings), MAX_OVERLAPS_NAMED),
-            )
-            subnet.problems.append(_shared(map_problem("overlap.subnet", subnet.name, text), siblings))
-    for name, overlapping in overlapping_vpcs.items():
-        vpcs[name].problems += _vpc_overlaps(vpcs[name], overlapping)
-
-
-def _vpc_overlaps(vpc: MapEntry, overlapping: set[str]) -> Iterator[Finding]:
+def _overlap_notes(model: Model, vpc: MapEntry) -> Iterator[Finding]:
     peers = {peering.name for peering in vpc.children("peering")}
-    if names := overlapping & peers:
-        text = tr(
-            "Overlaps VPC {names}, its peer: routes are ambiguous",
-            names=abbreviate(sorted(names), MAX_OVERLAPS_NAMED),
-        )
-        yield _shared(map_problem("overlap.peer", vpc.name, text), names)
-    if names := overlapping - peers:
-        text = tr(
-            "Overlaps VPC {names}: they cannot be peered", names=abbreviate(sorted(names), MAX_OVERLAPS_NAMED)
-        )
-        yield _shared(map_problem("overlap.vpc", vpc.name, text, Severity.INFO), names)
-
-
-def _shared(problem: Finding, others: set[str]) -> Finding:
-    """Return a problem that other objects have too. The first of their names identifies the group."""
-    return replace(problem, facts={"group": min(problem.object, *others)})
-
-
-def _overlaps(cidr_blocks: Sequence[str]) -> dict[int, set[int]]:
-    """Return, by index, the indexes of the other CIDR blocks that share addresses with a block."""
-    ranges = sorted(
-        (int(network.network_address), int(network.broadcast_address), network.version, index)
-        for index, block in enumerate(cidr_blocks)
-        for network in parse_networks(block)
-    )
-    overlaps: dict[int, set[int]] = defaultdict(set)
-    for position, (_, last, version, index) in enumerate(ranges):
-        for other_first, _, other_version, other in ranges[position + 1 :]:
-            if other_first > last:
-                break
-            if other_version == version and other != index:
-                overlaps[index].add(other)
-                overlaps[other].add(index)
-    return overlaps
+    if vpc.children("subnet") and (names := sorted(overlapping_vpcs(model)[vpc.name] - peers)):
+        text = tr("Overlaps VPC {names}: they cannot be peered", names=abbreviate(names, MAX_OVERLAPS_NAMED))
+        yield map_problem("overlap.vpc", vpc.name, text, Severity.INFO)

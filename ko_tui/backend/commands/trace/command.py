@@ -25,7 +25,7 @@ from ko_tui.backend.commands.trace.reports import (
 )
 from ko_tui.backend.commands.trace.workloads import with_chosen_pods
 from ko_tui.backend.model.flows.owners import flow_objects
-from ko_tui.backend.model.packet_findings import packet_finding, verdict_finding
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
@@ -140,7 +140,15 @@ def _with_openflow(cluster: Cluster, result: TraceResult, cancel: Cancel) -> Tra
         last = datapath.passes[-1]
         verdict = Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN
         diagnosis = diagnosis.preceded_by(
-            packet_finding("node_differs", verdict, node=last.node, ends=last.end_text)
+            verdict_finding(
+                "node_differs",
+                verdict,
+                tr(
+                    "Node {node} does not follow the logical flows: {ends}.",
+                    node=last.node,
+                    ends=last.end_text,
+                ),
+            )
         )
     return replace(result, datapath=datapath, packet_diagnosis=diagnosis)
 

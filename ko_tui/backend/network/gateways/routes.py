@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Self
+from typing import Self, TypeVar
 
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.facts import derived, fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.state.controller import controller_release
 from ko_tui.backend.model.state.static_routes import (
     POD_GATEWAY_PRIORITY,
@@ -19,10 +21,14 @@ from ko_tui.backend.model.state.static_routes import (
     router_rows,
     unused_routes,
 )
+from ko_tui.backend.network.objects.subject import OBJECT_DELAY
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.verdict import Verdict
+
+T = TypeVar("T")
 
 ROUTES = N_("routes")
 _UNUSED_ROUTE_TEXTS = {
@@ -108,6 +114,29 @@ class EmptyRouter(Problem, frozen=True):
     routes: int
 
 
+class NatWithoutGateway(Problem, frozen=True):
+    """The router then has no flows for its NAT rules (ovn-nb(5), Logical_Router, nat)."""
+
+    key = "router.no_gateway"
+    verdict = Verdict.DROPPED
+    delay = OBJECT_DELAY
+    title = N_("Router {name} does not translate addresses: its port {port} has no gateway node")
+    many = N_("The external ports of {count} routers have no gateway node")
+    effect = N_("External connections through it fail.")
+    advice = N_(
+        "List the gateway nodes (label ovn.kubernetes.io/external-gw=true): kubectl ko nbctl "
+        "lrp-get-gateway-chassis {port}"
+    )
+    port: str
+    rules: tuple[tuple[str, str], ...]  # the external address and the logical network of each
+
+    def affects(self, path: PacketPath) -> bool:
+        port, source = path.untranslated
+        return port == self.port and any(
+            path.destination == external or in_networks(source, logical) for external, logical in self.rules
+        )
+
+
 @fact(ROUTES)
 def _row_counts(model: Model) -> Mapping[str, tuple[int, int]]:
     """Return the numbers of policies and of routes, by router."""
@@ -149,3 +178,35 @@ def check_default_router(model: Model, router: LogicalRouter) -> Iterator[Proble
         and not is_recorded(_release(model))
     ):
         yield EmptyRouter(router, *counts)
+
+
+@LogicalRouter.check
+def check_external_ports(model: Model, router: LogicalRouter) -> Iterator[Problem]:
+    """Check that a port has a gateway node if NAT rules use addresses of its network."""
+    rules = _nat_rules(model).get(router.name)
+    if not rules:
+        return
+    for name in _router_ports(model).get(router.name, ()):
+        port = binding(model, name)
+        if port is None or port.type != "patch" or binding(model, f"cr-{name}"):
+            continue
+        networks = ",".join(port.addresses)
+        if own := tuple(rule for rule in rules if in_networks(rule[0], networks)):
+            yield NatWithoutGateway(router, name, own)
+
+
+@derived
+def _nat_rules(model: Model) -> Mapping[str, Sequence[tuple[str, str]]]:
+    rows = northbound_rows(model, "NAT", "_uuid", "external_ip", "logical_ip")
+    return _by_router(model, "nat", {row["_uuid"]: (row["external_ip"], row["logical_ip"]) for row in rows})
+
+
+@derived
+def _router_ports(model: Model) -> Mapping[str, Sequence[str]]:
+    rows = northbound_rows(model, "Logical_Router_Port", "_uuid", "name")
+    return _by_router(model, "ports", {row["_uuid"]: row["name"] for row in rows})
+
+
+def _by_router(model: Model, column: str, by_uuid: Mapping[str, T]) -> dict[str, list[T]]:
+    routers = northbound_rows(model, "Logical_Router", "name", "nat", "ports") if by_uuid else ()
+    return {row["name"]: [by_uuid[uuid] for uuid in many(row[column]) if uuid in by_uuid] for row in routers}

@@ -6,19 +6,16 @@ if the router has the load balancer too (findings/health-check-from-gateway-addr
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
-from ko_tui.backend.model.ports import ROWS_MAX_AGE, binding
+from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.services.health_checks import service_monitors
 from ko_tui.i18n import N_
-from ko_tui.ovn.ovsdb.rows import Row
-
-_COLUMNS = ("ip", "logical_port", "src_ip", "src_mac")
 
 
 class GatewayInHealthCheck(Problem, frozen=True):
@@ -46,21 +43,15 @@ class GatewayInHealthCheck(Problem, frozen=True):
 def check_sources(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that no health check on a switch uses a gateway address with another MAC address."""
     name = f"{subnet.vpc or model.flags.cluster_router}-{subnet.name}"
-    gateway = binding(model, name) if _monitors(model) else None
+    gateway = binding(model, name) if service_monitors(model) else None
     peer = binding(model, gateway.peer) if gateway else None
     if gateway is None or peer is None:
         return
     addresses = {address.partition("/")[0] for address in gateway.addresses}
-    for monitor in _monitors(model):
+    for monitor in service_monitors(model):
         address = str(monitor["src_ip"])
         mac = str(monitor["src_mac"])
         backend = binding(model, str(monitor["logical_port"])) if address in addresses else None
         if backend and backend.datapath == peer.datapath and gateway.mac != mac.lower():
             addresses.remove(address)
             yield GatewayInHealthCheck(subject, address, str(monitor["ip"]), mac, name, gateway.mac)
-
-
-@fact("Service_Monitor")
-def _monitors(model: Model) -> Sequence[Row]:
-    rows = model.cluster.rows("sb", "Service_Monitor", _COLUMNS, max_age=model.max_age(ROWS_MAX_AGE)).value
-    return sorted(rows, key=lambda monitor: str(monitor["ip"]))

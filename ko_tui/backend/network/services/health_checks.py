@@ -2,41 +2,98 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from math import inf
-from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint, service_endpoint
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import PODS, SERVICES, NotFoundError
+from ko_tui.backend.model.facts import derived, fact
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.ports import ROWS_MAX_AGE
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.state.clock import seconds_since
 from ko_tui.backend.model.state.northd import northd_release
+from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints
+from ko_tui.i18n import N_
 from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.verdict import Verdict
 
 _FIRST_TO_START_OFFLINE = (26, 9)  # in 26.03.1, a new endpoint gets traffic until it fails
+_COLUMNS = ("ip", "port", "protocol", "status", "options", "logical_port", "src_ip", "src_mac")
 _DEFAULTS = {"interval": 5, "timeout": 3, "success_count": 1}
 
 
-class OfflineEndpoints(NamedTuple):
-    """The addresses that are offline. ``wait`` is the seconds until a new one can be online; 0 if none is new."""
+class Offline(Problem, frozen=True):
+    key = "service.offline"
+    verdict = Verdict.DROPPED
+    title = N_("OVN's health check has removed endpoints of svc/{name}: {addresses}")
+    many = N_("OVN's health checks have removed endpoints of {count} Services")
+    brief = N_("endpoints fail OVN's health check")
+    advice = N_(
+        "Check that these pods accept connections from the health check (src_ip): kubectl ko sbctl find "
+        "Service_Monitor status=offline"
+    )
+    addresses: tuple[str, ...]
 
-    addresses: Sequence[str]
-    wait: int = 0
+
+class NotYetOnline(Offline, frozen=True):
+    severity = Severity.INFO
+    title = N_(
+        "Endpoints of svc/{name} get no traffic until they pass OVN's first health checks: {addresses}"
+    )
+    many = N_("Endpoints of {count} Services wait for OVN's first health checks")
+    brief = ""
+    advice = N_("That is normal for a new endpoint. Try again in {seconds} s.")
+    seconds: int
 
 
-def offline_endpoints(cluster: Cluster, service: Endpoint) -> OfflineEndpoints:
-    """Return the endpoints of a Service that are offline. Raises ClusterError."""
+@ObjectSubject.check_kinds(Service)
+def check_monitors(model: Model, subject: ObjectSubject, service: Service) -> Iterator[Problem]:
+    """Check that no endpoint is offline. Only Services with a health check of their own follow the monitors."""
+    if not _is_any_offline(model):
+        return
+    endpoint = service_endpoint(service.raw)
+    checks = northbound_rows(model, "Load_Balancer_Health_Check", "vip")
+    if any(host_of(row["vip"]) in endpoint.ips for row in checks):
+        yield from _offline_endpoints(model, subject, endpoint)
+
+
+@fact("Service_Monitor")
+def service_monitors(model: Model) -> Sequence[Row]:
+    """Return the health checks of all backends, by address."""
+    rows = model.cluster.rows("sb", "Service_Monitor", _COLUMNS, max_age=model.max_age(ROWS_MAX_AGE)).value
+    return sorted(rows, key=lambda monitor: str(monitor["ip"]))
+
+
+@derived
+def _is_any_offline(model: Model) -> bool:
+    return any("offline" in many(row["status"]) for row in service_monitors(model))
+
+
+@fact("EndpointSlice")  # since the result changes with time
+def _offline_endpoints(model: Model, subject: ObjectSubject, service: Endpoint) -> Sequence[Problem]:
+    cluster = model.cluster
     current = current_endpoints(cluster, service.namespace, service.name)
-    columns = ("ip", "port", "protocol", "options")
-    rows = cluster.rows("sb", "Service_Monitor", columns, where=("status=offline",)).value
-    monitors = [row for row in rows if (str(row["ip"]), str(row["port"])) in current]
-    addresses = sorted({str(row["ip"]) for row in monitors})
-    if not monitors or northd_release(cluster) < _FIRST_TO_START_OFFLINE:
-        return OfflineEndpoints(addresses)
-    wait = max(seconds_to_pass(row) - _age(cluster, service, str(row["ip"])) for row in monitors)
-    return OfflineEndpoints(addresses, round(max(wait, 0)))
+    monitors = [
+        row
+        for row in service_monitors(model)
+        if "offline" in many(row["status"]) and (str(row["ip"]), str(row["port"])) in current
+    ]
+    if not monitors:
+        return ()
+    addresses = tuple(sorted({str(row["ip"]) for row in monitors}))
+    if northd_release(cluster) >= _FIRST_TO_START_OFFLINE:
+        wait = max(seconds_to_pass(row) - _age(cluster, service, str(row["ip"])) for row in monitors)
+        if wait >= 1:
+            return [NotYetOnline(subject, addresses, round(wait))]
+    return [Offline(subject, addresses)]
 
 
 def seconds_to_pass(monitor: Row) -> int:

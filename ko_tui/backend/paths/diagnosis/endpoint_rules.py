@@ -5,7 +5,7 @@ from __future__ import annotations
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import info_note, packet_finding
+from ko_tui.backend.model.packet_findings import info_note, verdict_finding
 from ko_tui.backend.paths.diagnosis.model import TO_ITSELF
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.i18n import tr
@@ -26,7 +26,11 @@ def check_pod_runs(pod: Endpoint) -> Finding | None:
     """Return a finding if a pod has ended."""
     if pod.phase not in ("Succeeded", "Failed"):
         return None
-    return packet_finding("ended", Verdict.DROPPED, end=pod.key, phase=pod.phase)
+    return verdict_finding(
+        "ended",
+        Verdict.DROPPED,
+        tr("{end} has ended ({phase}), so its port was deleted.", end=pod.key, phase=pod.phase),
+    )
 
 
 def other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
@@ -45,13 +49,16 @@ def other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
         if _overlap(source, destination)
         else tr("Connect them by VPC peering, or use a NAT gateway.")
     )
-    return packet_finding(
+    return verdict_finding(
         "other_vpc",
         Verdict.DROPPED,
-        end=destination.key,
-        vpc=destination.vpc,
-        here=source.vpc,
-        connect=advice,
+        tr(
+            "{end} is in VPC {vpc}, not in VPC {here}.",
+            end=destination.key,
+            vpc=destination.vpc,
+            here=source.vpc,
+        ),
+        tr("VPCs are separate networks. {connect}", connect=advice),
     )
 
 
@@ -68,7 +75,15 @@ def other_port(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if is_address(trace.requested):  # any port with that address is the right one
         return None
-    return packet_finding("other_port", Verdict.DROPPED, end=destination.key, address=trace.packet.ip_dst)
+    return verdict_finding(
+        "other_port",
+        Verdict.DROPPED,
+        tr(
+            "Another port has {address} here, so the packet does not reach {end}.",
+            end=destination.key,
+            address=trace.packet.ip_dst,
+        ),
+    )
 
 
 def misses_destination(trace: TracedPacket) -> bool:
@@ -82,7 +97,11 @@ def to_itself(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet that stays in the kernel of its sender."""
     if not trace.is_direct_request or not is_to_sender(trace):
         return None
-    return packet_finding(TO_ITSELF, Verdict.DELIVERED, end=trace.source.key)
+    return verdict_finding(
+        TO_ITSELF,
+        Verdict.DELIVERED,
+        tr("{end} is both sender and receiver: the packet stays in its kernel.", end=trace.source.key),
+    )
 
 
 def is_to_sender(trace: TracedPacket) -> bool:
@@ -116,8 +135,17 @@ def no_dhcp(trace: TracedPacket, model: Model) -> Finding | None:
     if trace.destination.lsp or trace.flows.verdict is Verdict.REPLIED:
         return None
     source = trace.source
-    return packet_finding(
-        "no_dhcp", Verdict.UNKNOWN, port=source.lsp, family=packet.family, subnet=source.switch
+    return verdict_finding(
+        "no_dhcp",
+        Verdict.UNKNOWN,
+        tr("OVN does not answer DHCP requests of this port."),
+        tr(
+            "Check that the port has DHCP options (enableDHCP of subnet {subnet}): kubectl ko nbctl get "
+            "Logical_Switch_Port {port} dhcpv{family}_options",
+            port=source.lsp,
+            family=packet.family,
+            subnet=source.switch,
+        ),
     )
 
 
@@ -128,6 +156,13 @@ def flooded_request(trace: TracedPacket, model: Model) -> Finding | None:
     if not trace.outputs or trace.destination.lsp in trace.outputs:
         return None
     address = trace.packet.ip_dst
-    return packet_finding(
-        "no_owner", Verdict.UNKNOWN, switch=trace.source.switch, address=address, count=len(trace.outputs)
+    return verdict_finding(
+        "no_owner",
+        Verdict.UNKNOWN,
+        tr(
+            "No port on subnet {switch} is known to have {address}. The request was flooded; copies: {count}.",
+            switch=trace.source.switch,
+            address=address,
+            count=len(trace.outputs),
+        ),
     )

@@ -15,7 +15,7 @@ from ko_tui.backend.network.gateways.pods import (
     find_source_object,
     unsaved_gateway,
 )
-from ko_tui.backend.paths.diagnosis.subject_rules import gateway_finding
+from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.nat_rules import NatRule
@@ -39,7 +39,7 @@ def nat_problem(trace: TracedPacket, model: Model) -> Finding | None:
     missing = find_dnat_object(model.cluster, gateway.flow) if is_dnat else find_source_object(model, gateway)
     if missing is None:
         return None
-    finding = gateway_finding(trace, model, nat_subjects(gateway.pod, *missing), missing_nat=missing)
+    finding = end_finding(trace, model, nat_subjects(gateway.pod, *missing), missing_nat=missing)
     return finding or replace(loss, next_step=missing_rule_advice(missing))
 
 

@@ -5,15 +5,16 @@ from __future__ import annotations
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import info_note, packet_finding
+from ko_tui.backend.model.packet_findings import info_note, verdict_finding
 from ko_tui.backend.model.ports import known_receiver
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
-from ko_tui.backend.paths.diagnosis.route_rules import sender_selects_nic
+from ko_tui.backend.paths.diagnosis.kernel_rules import sender_selects_nic
 from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError
+from ko_tui.i18n import tr
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict
 
@@ -44,11 +45,34 @@ def to_proxy(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if trace.proxied is not None and trace.goes_to_nodes:
         node = trace.outputs[0].removeprefix(NODE_PORT)
-        return packet_finding(TO_PROXY, Verdict.LEFT, end=trace.destination.key, node=node)
+        return verdict_finding(
+            TO_PROXY,
+            Verdict.LEFT,
+            tr(
+                "Leaves OVN at node {node}, which translates the address of {end}.",
+                end=trace.destination.key,
+                node=node,
+            ),
+        )
     if trace.proxied is not None and trace.goes_to_physical_network:
-        return packet_finding("to_physical_proxy", Verdict.UNKNOWN, end=trace.destination.key)
+        return verdict_finding(
+            "to_physical_proxy",
+            Verdict.UNKNOWN,
+            tr(
+                "Leaves OVN for the physical network. It reaches {end} only if the gateway there routes cluster "
+                "IPs to a node.",
+                end=trace.destination.key,
+            ),
+        )
     if trace.source.kind == "attachment" and model.flags.enable_lb is False:
-        return packet_finding("service_by_first_nic", Verdict.UNKNOWN)
+        return verdict_finding(
+            "service_by_first_nic",
+            Verdict.UNKNOWN,
+            tr(
+                "OVN has no load balancers here (--enable-lb=false). Connections to Services depend on the pod's "
+                "first network, which is not traced."
+            ),
+        )
     return None
 
 
@@ -71,13 +95,32 @@ def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
         egress = unchecked_policies(model.cluster, sender).egress
         policies = list(dict.fromkeys((*egress, *unchecked_policies(model.cluster, receiver).ingress)))
     except ClusterError:
-        return packet_finding("policies_unread", Verdict.UNKNOWN)
+        return verdict_finding(
+            "policies_unread",
+            Verdict.UNKNOWN,
+            tr(
+                "OVN allows it, but NetworkPolicies are not checked: Kube-OVN does not enforce them here "
+                "(--enable-np=false)."
+            ),
+        )
     if not policies:
         return _cilium_note(model)
     names = ", ".join(policies[:_MAX_NAMED]) + (", …" if len(policies) > _MAX_NAMED else "")
     namespace, _, name = policies[0].partition("/")
-    return packet_finding(
-        "policy_not_checked", Verdict.UNKNOWN, policies=names, namespace=namespace, name=name
+    return verdict_finding(
+        "policy_not_checked",
+        Verdict.UNKNOWN,
+        tr(
+            "OVN allows it, but NetworkPolicy {policies} is not checked: Kube-OVN does not enforce policies "
+            "here (--enable-np=false).",
+            policies=names,
+        ),
+        tr(
+            "Another component, such as Cilium, may enforce it. Read its rules: kubectl describe "
+            "networkpolicy -n {namespace} {name}",
+            namespace=namespace,
+            name=name,
+        ),
     )
 
 

@@ -154,7 +154,7 @@ class Diagnosis(Struct, frozen=True):
     def _path(self, hops: Sequence[Hop]) -> Sequence[Hop]:
         """Return the hops that the packet passes. A pod that loses it is the last, and is marked as a drop."""
         deciding = self.deciding
-        if hops and (deciding.facts.get("is_inside_pod") or deciding.key in ("pod_mac", "pod_route")):
+        if hops and (deciding.facts.get("is_inside_pod") or deciding.key == "pod_route"):
             *passed, pod = hops[:1] if deciding.facts.get("is_sender", True) else hops
             return [*passed, replace(pod, kind="drop")]
         return hops[:1] if self.find({TO_ITSELF}) else hops

@@ -8,8 +8,9 @@ from collections.abc import Iterator
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.diagnosis.endpoint_rules import NEIGHBOUR_REQUESTS
+from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
 from ko_tui.backend.paths.diagnosis.model import NextStep
-from ko_tui.backend.paths.diagnosis.route_rules import has_nat_outgoing, router_with_own_next_hop
+from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr

@@ -8,7 +8,7 @@ from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import in_userspace, ovs_release
-from ko_tui.backend.model.packet_findings import packet_finding
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.state.northd import vlan_setting
@@ -19,6 +19,7 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, known_chassis, nodes_passed
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Stage, recirculations
 from ko_tui.ovn.verdict import Verdict
 
@@ -46,14 +47,20 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
     )
     if is_retagged and (vlan := _vlan_id(source, model)) != str(port.tag):
         setting = vlan_setting(model.cluster, localnet, int(vlan) if vlan.isdecimal() else 0)
-        return packet_finding(
+        return verdict_finding(
             "other_vlan",
             Verdict.DROPPED,
-            switch=source.switch,
-            tag=port.tag,
-            vlan=vlan,
-            port=localnet,
-            setting=setting,
+            tr(
+                "OVN has VLAN {tag} for subnet {switch}, but its Vlan object has VLAN {vlan}.",
+                switch=source.switch,
+                tag=port.tag,
+                vlan=vlan,
+            ),
+            tr(
+                "Correct it: kubectl ko nbctl set Logical_Switch_Port {port} {setting}",
+                port=localnet,
+                setting=setting,
+            ),
         )
     if not node:
         return None
@@ -88,9 +95,35 @@ def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None
             continue
         release = read_or(None, ovs_release, model, node)
         if count > new_limit or (release is not None and release < (3, 3)):
-            return packet_finding("recirculated", Verdict.DROPPED, node=node, count=count)
+            return verdict_finding(
+                "recirculated",
+                Verdict.DROPPED,
+                tr(
+                    "{node} drops the packet: it recirculates there too often for Open vSwitch in userspace (DPDK).",
+                    node=node,
+                ),
+                tr(
+                    "Services, NAT and ACLs each recirculate the packet ({count} times): use fewer of them on one "
+                    "node. Open vSwitch 3.3 and newer allow 8 times, older versions 6.",
+                    count=count,
+                ),
+            )
         if release is None:
-            return packet_finding("perhaps_recirculated", Verdict.UNKNOWN, node=node, count=count)
+            return verdict_finding(
+                "perhaps_recirculated",
+                Verdict.UNKNOWN,
+                tr(
+                    "It is unknown whether {node} forwards the packet: it recirculates there {count} times. In "
+                    "userspace (DPDK), Open vSwitch allows 8 (6 before version 3.3).",
+                    node=node,
+                    count=count,
+                ),
+                tr(
+                    "Check whether this number grows on {node}: ovs-appctl coverage/read-counter "
+                    "datapath_drop_recirc_error",
+                    node=node,
+                ),
+            )
     return None
 
 

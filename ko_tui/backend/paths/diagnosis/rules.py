@@ -1,8 +1,8 @@
 """The rules that decide what happens to a traced packet.
 
-To add a rule: write a function of the trace and the model in one of the ``*_rules`` modules, add it to ``RULES``, and
-add its texts ``end.KEY`` and ``next.KEY`` to texts/explain.toml. tests/unit/diagnosis/test_rules.py shows how
-to test it.
+To add a rule: write a function of the trace and the model in one of the ``*_rules`` modules, and add it to ``RULES``.
+tests/unit/diagnosis/test_rules.py shows how to test it.
+
 A rule that needs only the two endpoints may also belong in ``_RULES_WITHOUT_FLOWS``; see there.
 """
 
@@ -27,8 +27,10 @@ from ko_tui.backend.model.ports import BINDINGS
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.paths.diagnosis import (
     endpoint_rules,
+    exit_rules,
     gateway_rules,
     install_rules,
+    kernel_rules,
     node_rules,
     route_rules,
     service_rules,
@@ -68,9 +70,9 @@ RULES: tuple[DiagnosisRule, ...] = (
     route_rules.no_router,
     route_rules.next_hop_without_port,
     node_rules.no_physical_network,
-    route_rules.no_gateway_node,
+    exit_rules.no_gateway_node,
     service_rules.balanced_for_outside_only,
-    route_rules.hidden_behind_nodes,
+    exit_rules.hidden_behind_nodes,
     service_rules.port_not_served,
     install_rules.to_proxy,
     service_rules.without_endpoints,
@@ -79,13 +81,13 @@ RULES: tuple[DiagnosisRule, ...] = (
     endpoint_rules.other_port,
     # The packet never enters OVN, so no fault of a node can stop it.
     endpoint_rules.to_itself,
-    route_rules.node_bypasses_ovn,
+    kernel_rules.node_bypasses_ovn,
     # A node on the path does not forward it.
     subject_rules.problems_beyond_flows,
-    route_rules.diverted_from_node,
+    exit_rules.diverted_from_node,
     node_rules.too_many_recirculations,
     # OVN passes it on, and something else decides.
-    route_rules.leaves_untranslated,
+    exit_rules.leaves_untranslated,
     endpoint_rules.reply,
     service_rules.from_node,
     service_rules.ping,
@@ -98,9 +100,9 @@ RULES: tuple[DiagnosisRule, ...] = (
     install_rules.policy_not_checked,
     service_rules.unused_cluster_ip,
     route_rules.subnet_gateway_problem,
-    route_rules.leaves_ovn,
-    route_rules.sender_selects_nic,
-    route_rules.receiver_selects_nic,
+    exit_rules.leaves_ovn,
+    kernel_rules.sender_selects_nic,
+    kernel_rules.receiver_selects_nic,
     route_rules.router_problem,
     route_rules.router_is_next_hop,
     service_rules.first_connection_lost,

@@ -12,7 +12,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import ServedPort, service_ports
 from ko_tui.backend.model.nodes import device_to, in_userspace
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.packet_findings import packet_finding
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.state.services import host_of, load_balancer_backends
 from ko_tui.backend.model.unread import read_or
@@ -22,10 +22,11 @@ from ko_tui.backend.network.services.endpoints import (
     ready_endpoints,
     stale_endpoints,
 )
-from ko_tui.backend.network.services.health_checks import offline_endpoints
+from ko_tui.backend.network.services.health_checks import check_monitors
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
+from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding, packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
-from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
@@ -47,7 +48,12 @@ def stale_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if not stale_endpoints(model.cluster, service.namespace, service.name, [chosen]):
         return None
-    return packet_finding("stale_endpoint", Verdict.DROPPED, end=service.key)
+    return verdict_finding(
+        "stale_endpoint",
+        Verdict.DROPPED,
+        tr("{end} no longer has this endpoint, but OVN still sends connections to it.", end=service.key),
+        tr("Check the kube-ovn-controller log."),
+    )
 
 
 def failed_health_check(trace: TracedPacket, model: Model) -> Finding | None:
@@ -55,13 +61,9 @@ def failed_health_check(trace: TracedPacket, model: Model) -> Finding | None:
     service = trace.destination
     if service.kind != "service" or trace.reason != "no_backend":
         return None
-    offline = offline_endpoints(model.cluster, service)
-    if not offline.addresses:
-        return None
-    key = "first_health_check" if offline.wait else "offline"
-    return packet_finding(
-        key, Verdict.DROPPED, end=service.key, addresses=offline.addresses, seconds=offline.wait
-    )
+    item = model.object(Service, service.title)
+    problems = check_monitors(model, ObjectSubject.of(item), item) if item else ()
+    return deciding_finding(problems, packet_path(trace, model))
 
 
 def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Finding | None:
@@ -78,7 +80,16 @@ def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Finding | No
     vip = (address, str(trace.packet.dst_port))
     for balancer in northbound_rows(model, "Load_Balancer", "name", "vips"):
         if vip in map(split_port, balancer["vips"] or {}):
-            return packet_finding("balanced_outside", verdict, address=address, name=balancer["name"])
+            return verdict_finding(
+                "balanced_outside",
+                verdict,
+                tr(
+                    "Load balancer {name} on the VPC's router serves {address} only for clients outside the VPC.",
+                    address=address,
+                    name=balancer["name"],
+                ),
+                tr("From pods, connect to its endpoints or to a Service."),
+            )
     return None
 
 
@@ -97,7 +108,12 @@ def unused_cluster_ip(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if not in_networks(address, model.flags.service_cluster_ip_range or ""):
         return None
-    return packet_finding("unused_cluster_ip", Verdict.UNKNOWN, address=address)
+    return verdict_finding(
+        "unused_cluster_ip",
+        Verdict.UNKNOWN,
+        tr("{address} is in the Service range, but no Service with this address was found.", address=address),
+        tr("A recreated Service gets a new address. Compare with kubectl get services -A"),
+    )
 
 
 def port_not_served(trace: TracedPacket, model: Model) -> Finding | None:
@@ -110,13 +126,25 @@ def port_not_served(trace: TracedPacket, model: Model) -> Finding | None:
     if _is_served(trace) or is_translated or load_balancer_backends(trace.flows.trace):
         return None
     port = f"{packet.protocol} {packet.dst_port}"
-    finding = packet_finding(
-        "not_served", Verdict.DROPPED, end=trace.destination.key, port=port, ports=_ports(trace)
+    finding = verdict_finding(
+        "not_served",
+        Verdict.DROPPED,
+        tr(
+            "{end} has no port {port}. Its ports: {ports}.",
+            end=trace.destination.key,
+            port=port,
+            ports=_ports(trace),
+        ),
     )
     for served in service_ports(trace.destination):
         if (served.protocol, served.target) == (packet.protocol, str(packet.dst_port)):
             return replace(
-                finding, next_step=text_for("next.target_port", target=served.target, port=served.number)
+                finding,
+                next_step=tr(
+                    "{target} is the targetPort of its pods. Connect to port {port} of the Service.",
+                    target=served.target,
+                    port=served.number,
+                ),
             )
     return finding
 
@@ -161,10 +189,20 @@ def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
     if not _stays_untranslated(trace):
         return None
     if STATELESS_ACTION in trace.flows.trace.actions:
-        return _untranslated("stateless", Verdict.DROPPED, trace)
+        return verdict_finding(
+            "stateless",
+            Verdict.DROPPED,
+            tr(
+                "An allow-stateless ACL of {switch} makes the packet skip the load balancers, which serve {end} "
+                "({address}).",
+                end=trace.destination.key,
+                address=trace.packet.ip_dst,
+                switch=trace.source.switch,
+            ),
+        )
     has_no_route = trace.reason == "resolve" and router_with_own_next_hop(trace, model)
     if trace.goes_to_physical_network or trace.flows.verdict is Verdict.DROPPED or has_no_route:
-        return _untranslated("not_balanced", Verdict.DROPPED, trace)
+        return _not_balanced(Verdict.DROPPED, trace)
     return None
 
 
@@ -172,14 +210,22 @@ def left_to_kube_proxy(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a connection to a Service that OVN passes on untranslated. A node may still translate it."""
     if not _stays_untranslated(trace):
         return None
-    return _untranslated("not_balanced", _left_if_handed_over(trace), trace)
+    return _not_balanced(_left_if_handed_over(trace), trace)
 
 
 def from_node(trace: TracedPacket, model: Model) -> Finding | None:
     """Note that a node translates the address of a Service before OVN gets the packet."""
     if not trace.is_service_request or trace.source.kind != "node":
         return None
-    return packet_finding("node_service", None, end=trace.destination.key)
+    return verdict_finding(
+        "node_service",
+        None,
+        tr(
+            "A node translates the address of {end} itself (kube-proxy) before OVN sees the packet: trace "
+            "from the node to one of the Service's pods.",
+            end=trace.destination.key,
+        ),
+    )
 
 
 def ping(trace: TracedPacket, model: Model) -> Finding | None:
@@ -191,7 +237,16 @@ def ping(trace: TracedPacket, model: Model) -> Finding | None:
     ):
         return None
     verdict = _left_if_handed_over(trace)
-    return packet_finding("service_ping", verdict, end=trace.destination.key, port=_ports(trace) or "tcp 80")
+    return verdict_finding(
+        "service_ping",
+        verdict,
+        tr(
+            "Services do not reply to ping: no load balancer handles ICMP packets to {end}. Trace one of its "
+            "ports: {port}.",
+            end=trace.destination.key,
+            port=_ports(trace) or "tcp 80",
+        ),
+    )
 
 
 def known_connection(trace: TracedPacket, model: Model) -> Finding | None:
@@ -200,14 +255,24 @@ def known_connection(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if trace.packet.protocol is Protocol.ICMP:
         return None
-    return packet_finding("known_connection", None, end=trace.destination.key)
+    return verdict_finding(
+        "known_connection",
+        None,
+        tr(
+            "The trace cannot see how an existing connection to {end} was translated on the node, so the "
+            "packet stays untranslated here. Trace a new connection (without --ct).",
+            end=trace.destination.key,
+        ),
+    )
 
 
 def requested_backend(trace: TracedPacket, model: Model) -> Finding | None:
     """Note that the packet went to the requested endpoint without passing the load balancer."""
     if not trace.backend or not trace.misses_load_balancer:
         return None
-    return packet_finding("backend", None, backend=trace.backend)
+    return verdict_finding(
+        "backend", None, tr("Traced to endpoint {backend}, as requested.", backend=trace.backend)
+    )
 
 
 def first_connection_lost(trace: TracedPacket, model: Model) -> Finding | None:
@@ -221,7 +286,15 @@ def first_connection_lost(trace: TracedPacket, model: Model) -> Finding | None:
     has_affinity = trace.observed.is_affinity_repeat or any("commit_lb_aff(" in action for action in actions)
     if not has_affinity or not in_userspace(model, trace.source.node):
         return None
-    return packet_finding("first_connection", Verdict.PARTLY)
+    return verdict_finding(
+        "first_connection",
+        Verdict.PARTLY,
+        tr(
+            "Session affinity: with a userspace datapath, the first connection of each client times out. The "
+            "next one works."
+        ),
+        tr("Connect again, or set sessionAffinity: None on the Service."),
+    )
 
 
 def _is_served(trace: TracedPacket) -> bool:
@@ -243,9 +316,17 @@ def _left_if_handed_over(trace: TracedPacket) -> Verdict | None:
     return Verdict.LEFT if trace.goes_to_nodes or trace.goes_to_physical_network else None
 
 
-def _untranslated(key: str, verdict: Verdict | None, trace: TracedPacket) -> Finding:
+def _not_balanced(verdict: Verdict | None, trace: TracedPacket) -> Finding:
     source = trace.source
     address = trace.packet.ip_dst
-    return packet_finding(
-        key, verdict, end=trace.destination.key, address=address, vpc=source.vpc, switch=source.switch
+    return verdict_finding(
+        "not_balanced",
+        verdict,
+        tr(
+            "No load balancer of subnet {switch} (VPC {vpc}) serves {end} ({address}).",
+            end=trace.destination.key,
+            address=address,
+            vpc=source.vpc,
+            switch=source.switch,
+        ),
     )

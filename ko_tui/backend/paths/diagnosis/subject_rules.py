@@ -66,10 +66,10 @@ def _worst(trace: TracedPacket, model: Model, *, is_in_flows: bool) -> Finding |
     return deciding_finding(problems, packet_path(trace, model))
 
 
-def gateway_finding(
+def end_finding(
     trace: TracedPacket, model: Model, subjects: Iterable[Subject], **details: Any
 ) -> Finding | None:
-    """Report a problem of the gateway or router where the flows end. ``details`` are further fields of the path.
+    """Report a problem of the gateway, router or Service where the flows end. ``details`` are fields of the path.
 
     Raises UnreadError if there is none, but a read has failed.
     """

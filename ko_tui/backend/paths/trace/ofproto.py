@@ -13,15 +13,14 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
-from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import Cancel, NotInSnapshotError
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.flows.openflow import flows_by_cookie
-from ko_tui.backend.model.packet_findings import packet_finding
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.state.chassis import node_of_tunnel, tunnel_address
 from ko_tui.backend.model.state.northd import ovn_version
-from ko_tui.backend.model.state.routes import in_netns, route_to
+from ko_tui.backend.model.state.routes import route_to
 from ko_tui.backend.model.state.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
@@ -290,18 +289,23 @@ def _compare(trace: DatapathTrace, logical: ExplainedTrace) -> DatapathTrace:
 
 
 def _check_sender(cluster: Cluster, plan: TracePlan, port: SwitchPort) -> Finding | None:
-    """Return why the kernel of the sending pod does not send the packet: it has another MAC address, or no route."""
+    """Return a finding if the kernel of the sending pod has no route for the packet."""
     source = plan.source
     if source.kind != "pod" or not port.netns or plan.packet.protocol not in IP_PROTOCOLS:
         return None
-    facts = {"end": source.key, "target": plan.packet.ip_dst, "mac": source.mac}
     try:
         cni = cluster.cni(source.node)
-        links = require_success(cluster.run(cni, in_netns(port.netns, "ip", "link", "show"), timeout=15))
-        if source.mac not in links.stdout:
-            return packet_finding("pod_mac", Verdict.DROPPED, **facts)
         if not route_to(cluster, cni, plan.packet.ip_dst, netns=port.netns).hop:
-            return packet_finding("pod_route", Verdict.DROPPED, **facts)
+            return verdict_finding(
+                "pod_route",
+                Verdict.DROPPED,
+                tr(
+                    "{end} has no route to {target}, so it sends no packet.",
+                    end=source.key,
+                    target=plan.packet.ip_dst,
+                ),
+                tr("Check the routes in {end}: ip route", end=source.key),
+            )
     except (NotInSnapshotError, PolicyRefusal):  # the trace then makes no claim about the inside of the pod
         pass
     except KoError as error:

@@ -1,0 +1,277 @@
+"""Rules for packets that OVN hands to a node or a physical network."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import NODE_PORT
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.ports import known_bindings, known_receiver
+from ko_tui.backend.model.state.static_routes import NODE_PRIORITY
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.paths.diagnosis.endpoint_rules import misses_destination
+from ko_tui.backend.paths.diagnosis.node_rules import too_many_recirculations
+from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.output.trace_model import Stage
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
+
+_REROUTES = regex(r"reg0 = [\da-f]*[.:]|\bselect\(")
+
+
+def rerouting_policy(trace: TracedPacket, router: str) -> Stage | None:
+    """Return the stage in which a policy of a router gives the packet its next hop."""
+    stages = (step.stage for step in trace.flows.stages if step.datapath == router)
+    policies = (stage for stage in stages if stage.name == "lr_in_policy")
+    return next((stage for stage in policies if any(map(_REROUTES.search, stage.actions))), None)
+
+
+def no_gateway_node(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a problem of the external router port by which the packet leaves without a gateway node."""
+    router, port = _external_router_port(trace, model)
+    if not port or f"cr-{port}" in known_bindings(model).ports:
+        return None
+    from ko_tui.backend.network.gateways.routes import LogicalRouter
+
+    return end_finding(trace, model, [LogicalRouter(router, "")], untranslated=(port, trace.packet.ip_src))
+
+
+def diverted_from_node(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a policy route that outranks Kube-OVN's own route to a node, and leads to a physical network.
+
+    If the detour takes too many recirculations, these decide the verdict.
+    """
+    if not trace.goes_to_physical_network or trace.source.lsp in trace.outputs:
+        return None
+    router, port = _external_router_port(trace, model)
+    policy = rerouting_policy(trace, router) if port else None
+    if policy is None or (policy.priority or 0) <= NODE_PRIORITY or router != model.flags.cluster_router:
+        return None
+    receiver = known_receiver(model, trace.destination, trace.last_address())
+    if receiver.kind != "node" and not receiver.host_network:
+        return None
+    loss = too_many_recirculations(trace, model)
+    verdict = loss.verdict if loss else Verdict.LEFT
+    finding = _rerouted_out(verdict, router, policy)
+    return replace(finding, title=join(" ", (finding.title, loss.title))) if loss else finding
+
+
+def _rerouted_out(verdict: Verdict | None, router: str, policy: Stage) -> Finding:
+    return verdict_finding(
+        "rerouted_out",
+        verdict,
+        tr(
+            "Policy route {match} on {router} sends it to the physical network, although the destination is "
+            "inside the cluster.",
+            router=router,
+            match=policy.match,
+        ),
+        tr(
+            "Exclude pod and node addresses from the match of that route (spec.policyRoutes of the Vpc). List"
+            " the routes: kubectl ko nbctl lr-policy-list {router}",
+            router=router,
+        ),
+    )
+
+
+def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet that a router sends to a physical network with the pod's own source address."""
+    if not trace.outputs or not all(port in known_bindings(model).networks for port in trace.outputs):
+        return None
+    packet = trace.packet
+    keeps_address = trace.last_address("src") == packet.ip_src and packet.ip_src in trace.source.ips
+    router, port = _external_router_port(trace, model)
+    if not port or not keeps_address or trace.source.lsp in trace.outputs:
+        return None
+    policy = rerouting_policy(trace, router)
+    is_for_cluster = trace.destination.kind in ("node", *WORKLOAD_KINDS)
+    if policy is not None and is_for_cluster:
+        return _rerouted_out(Verdict.LEFT, router, policy)
+    if trace.is_reply and is_for_cluster:
+        return verdict_finding(
+            "routed_out",
+            Verdict.LEFT,
+            tr(
+                "A route on {router} sends it to the physical network, although {address} is inside the cluster.",
+                router=router,
+                address=packet.ip_dst,
+            ),
+            tr(
+                "Add a more specific route to {address}, or narrow that route (spec.staticRoutes of the Vpc). "
+                "List the routes: kubectl ko nbctl lr-route-list {router}",
+                router=router,
+                address=packet.ip_dst,
+            ),
+        )
+    return verdict_finding(
+        "own_address",
+        Verdict.LEFT,
+        tr(
+            "Leaves OVN for {address} with the pod's own address: router {router} has no SNAT rule for it.",
+            router=router,
+            address=packet.ip_dst,
+        ),
+        tr(
+            "Add an SNAT rule, or a route to the pod outside the cluster. List the rules: kubectl ko nbctl "
+            "lr-nat-list {router}",
+            router=router,
+        ),
+        port=port,
+    )
+
+
+def _external_router_port(trace: TracedPacket, model: Model) -> tuple[str, str]:
+    """Return the last router on the path and its output port, if that is on a physical network; otherwise two ""."""
+    egress = (step.block for step in reversed(trace.flows.stages) if step.stage.name.startswith("lr_out"))
+    block = next(egress, None)
+    if block is None:
+        return "", ""
+    port = block.outport.removeprefix("cr-")
+    return (block.datapath, port) if known_bindings(model).localnet_of(port) else ("", "")
+
+
+def hidden_behind_nodes(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet that leaves to a physical network for a pod that is hidden there by natOutgoing."""
+    source = trace.source
+    if not trace.goes_to_physical_network or trace.destination.vpc not in ("", source.vpc):
+        return None
+    address = trace.last_address()
+    if not address or leaves_untranslated(trace, model):
+        return None
+    for subnet in model.objects(Subnet):
+        if subnet.vpc == source.vpc and _is_hidden(subnet) and in_networks(address, subnet.spec.cidr_block):
+            return verdict_finding(
+                "behind_nodes",
+                Verdict.DROPPED,
+                tr(
+                    "The physical network has no route to {address}: overlay subnet {subnet} has natOutgoing, so its "
+                    "pods are hidden there.",
+                    address=address,
+                    subnet=subnet.name,
+                ),
+                tr(
+                    "Connect the two subnets: set u2oInterconnection: true in subnet {switch}.",
+                    switch=source.switch,
+                ),
+            )
+    return None
+
+
+def _is_hidden(subnet: Subnet) -> bool:
+    """Return whether routers outside have no route to a subnet: it is a masqueraded overlay without BGP."""
+    return subnet.spec.nat_outgoing and not subnet.spec.vlan and not subnet.ovn_annotation("bgp")
+
+
+def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet that OVN hands to a node or a physical network, to be routed further."""
+    if not trace.goes_to_nodes and not trace.goes_to_physical_network:
+        return None
+    if trace.needs_load_balancer:
+        return _service_request_leaves(trace)
+    finding = _direct_request_leaves(trace) if misses_destination(trace) else None
+    if finding is None or finding.key != "leaves" or not is_up_to_nat_outgoing(trace, model):
+        return finding
+    nat_outgoing = has_nat_outgoing(model, trace.source.switch)
+    if nat_outgoing is None:
+        return finding
+    if nat_outgoing:
+        template = N_(
+            "Leaves from {place} for {address} with the node's address: subnet {subnet} has natOutgoing."
+        )
+    else:
+        template = N_(
+            "Leaves from {place} for {address} with the pod's address: subnet {subnet} has no natOutgoing."
+        )
+    title = tr(template, subnet=trace.source.switch, **finding.facts)
+    return replace(finding, title=title, facts={**finding.facts, "nat_outgoing": nat_outgoing})
+
+
+def is_up_to_nat_outgoing(trace: TracedPacket, model: Model) -> bool:
+    """Return whether a node gets a pod's request, with the pod's own address, for an address outside of all subnets."""
+    source = trace.source
+    if not trace.goes_to_nodes or trace.is_reply or trace.is_to_node or source.kind not in WORKLOAD_KINDS:
+        return False
+    if (trace.last_address("src") or trace.packet.ip_src) not in source.ips:
+        return False
+    with suppress(UnreadError):  # this only decides the wording
+        return not any(
+            in_networks(trace.packet.ip_dst, subnet.spec.cidr_block) for subnet in model.objects(Subnet)
+        )
+    return False
+
+
+def has_nat_outgoing(model: Model, name: str) -> bool | None:
+    """Return whether nodes masquerade a subnet's traffic; None if unread, or if the subnet has exceptions."""
+    with suppress(UnreadError):
+        if (subnet := model.object(Subnet, name)) and not subnet.has_nat_exceptions:
+            return subnet.spec.nat_outgoing
+    return None
+
+
+def _service_request_leaves(trace: TracedPacket) -> Finding | None:
+    if trace.is_load_balanced:
+        return _leaves_for_address(trace)
+    if trace.goes_to_physical_network and trace.stays_on_switch:
+        return _leaves_by_underlay(trace)
+    return None
+
+
+def _direct_request_leaves(trace: TracedPacket) -> Finding | None:
+    destination = trace.destination
+    if destination.kind in WORKLOAD_KINDS and destination.lsp:
+        return _leaves_by_node(trace) if trace.goes_to_nodes else _leaves_by_underlay(trace)
+    if trace.is_to_node and f"node-{destination.node}" in trace.outputs:
+        return None
+    if trace.is_to_node and trace.goes_to_physical_network:
+        return _leaves_by_underlay(trace)
+    return _leaves_for_address(trace)
+
+
+def _leaves_by_node(trace: TracedPacket) -> Finding:
+    return verdict_finding(
+        "leaves_by_node",
+        Verdict.LEFT,
+        tr(
+            "Leaves OVN for {end} ({address}): router {vpc} hands it to the node. That is normal for an "
+            "underlay subnet without u2oInterconnection.",
+            end=trace.destination.display_key,
+            address=trace.packet.ip_dst,
+            vpc=trace.source.vpc,
+        ),
+    )
+
+
+def _leaves_by_underlay(trace: TracedPacket) -> Finding:
+    return verdict_finding(
+        "leaves_underlay",
+        Verdict.LEFT,
+        tr(
+            "Leaves OVN for {end} ({address}): subnet {switch} hands it to the physical network, whose "
+            "gateway must route it there.",
+            end=trace.destination.display_key,
+            address=trace.packet.ip_dst,
+            switch=trace.flows.stages[-1].datapath,
+        ),
+    )
+
+
+def _leaves_for_address(trace: TracedPacket) -> Finding | None:
+    if trace.goes_to_nodes and trace.is_for_node_itself:
+        return None
+    address = trace.last_address() or trace.packet.ip_dst
+    port = trace.outputs[0]
+    place = tr("node {name}", name=port.removeprefix(NODE_PORT)) if trace.goes_to_nodes else port
+    return verdict_finding(
+        "leaves",
+        Verdict.LEFT,
+        tr("Leaves OVN at {place} for {address}.", place=place, address=address),
+        port=port,
+    )

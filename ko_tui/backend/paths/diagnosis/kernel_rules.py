@@ -1,0 +1,120 @@
+"""Rules for packets whose interface the routes of a pod or node select."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from ipaddress import ip_address
+
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import device_to
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.devices import NoJoinAddress
+from ko_tui.backend.paths.diagnosis.exit_rules import leaves_ovn
+from ko_tui.backend.paths.diagnosis.subject_rules import check_path
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.explain.objects import port_object
+from ko_tui.ovn.packet import IP_PROTOCOLS
+from ko_tui.ovn.verdict import Verdict
+
+
+def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report that a sending node has no route into OVN for the packet."""
+    source = trace.source
+    if source.kind != "node" or not trace.is_direct_request or not _is_routed_by_kernel(trace):
+        return None
+    if leaves_ovn(trace, model):
+        return None
+    address = trace.packet.ip_dst
+    is_for_node_network = trace.is_to_node and not in_networks(address, source.cidr)
+    if not is_for_node_network and _routes_by_ovn0(source.node, address, model) is not False:
+        return None
+    if any(
+        isinstance(problem, NoJoinAddress) and problem.port == source.lsp
+        for problem in check_path(trace, model).problems
+    ):
+        return None  # that is why it has no route
+    title = tr(
+        "Bypasses OVN: nodes have no OVN route to {address} and use their own network.", address=address
+    )
+    return verdict_finding("node_sends", Verdict.LEFT, title, _route_advice(source.key, address))
+
+
+def _routes_by_ovn0(node: str, address: str, model: Model) -> bool | None:
+    """Return whether a node has a route by ovn0 to an address; None if that is not known.
+
+    Kube-OVN makes one for each ready overlay subnet of the default VPC (kube-ovn pkg/daemon, reconcileRouters).
+    """
+    with suppress(UnreadError):
+        return device_to(model, node, address) == "ovn0"
+    subnets = model.objects(Subnet)
+    if not subnets:
+        return None
+    routed = (subnet for subnet in subnets if not subnet.spec.vlan or subnet.spec.logical_gateway)
+    return any(
+        subnet.vpc == model.flags.cluster_router and in_networks(address, subnet.spec.cidr_block)
+        for subnet in routed
+    )
+
+
+def sender_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report that the routes of the sending pod may select another NIC than the traced attachment."""
+    if not may_leave_by_other_nic(trace) or not trace.is_ordinary_request:
+        return None
+    verdict = Verdict.UNKNOWN if trace.flows.arrives else None
+    address = trace.packet.ip_dst
+    title = tr(
+        "The pod probably sends traffic for {address} through its primary interface, not this one.",
+        address=address,
+    )
+    return verdict_finding(
+        "nic_sends", verdict, title, _route_advice(trace.source.key.partition("@")[0], address)
+    )
+
+
+def may_leave_by_other_nic(trace: TracedPacket) -> bool:
+    source = trace.source
+    if source.kind != "attachment" or in_networks(trace.packet.ip_dst, source.cidr):
+        return False
+    return _is_routed_by_kernel(trace)
+
+
+def receiver_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet from another subnet to an attachment NIC. The pod may send its reply by its first NIC."""
+    deliveries = (
+        end for end in trace.flows.outcomes if end.verdict is Verdict.DELIVERED and not end.port_type
+    )
+    delivery = next(deliveries, None)
+    if delivery is None or delivery.datapath == trace.source.switch or ".ovn" not in delivery.port:
+        return None
+    if not trace.is_ordinary_request or not _is_routed_by_kernel(trace):
+        return None
+    title = tr(
+        "Arrives via attachment NIC {port}, but the pod probably replies through its primary interface, "
+        "whose port security drops the reply.",
+        port=delivery.port,
+    )
+    advice = _route_advice(_receiver_name(trace, delivery.port), trace.packet.ip_src)
+    return verdict_finding("nic_answers", Verdict.UNKNOWN, title, advice)
+
+
+def _receiver_name(trace: TracedPacket, port: str) -> str:
+    pod = port_object(port) if trace.destination.kind == "address" else None
+    return pod.path if pod is not None else trace.destination.key.partition("@")[0]
+
+
+def _is_routed_by_kernel(trace: TracedPacket) -> bool:
+    """Return whether a route selects the packet's interface. For ARP, ND and multicast, the sender names it."""
+    return trace.packet.protocol in IP_PROTOCOLS and not ip_address(trace.packet.ip_dst).is_multicast
+
+
+def _route_advice(place: str, address: str) -> str:
+    return tr(
+        "See which interface the kernel selects. In {place}: ip route get {address}",
+        place=place,
+        address=address,
+    )
