@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
-from functools import partial
 
 import pytest
 
@@ -17,7 +16,7 @@ from ko_tui.backend.access.source import PODS as POD_RESOURCE
 from ko_tui.backend.commands.inventory.pod_network import pod_network
 from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.commands.status.connection_cache import current_traces
-from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.finding import PASSED, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
@@ -47,9 +46,7 @@ def test_the_controllers_error_is_traced_to_its_cause(session: Cluster, case: Re
     error = failed_attempt(record["log"], "pod", case.path)
     assert error
     pod = Pod(session.source.get(POD_RESOURCE, *case.path.split("/")))
-    problem = find_refusal(
-        Model(session), PendingPod.of(pod), pod, error, partial(failed_attempt, record["log"], "subnet")
-    )
+    problem = find_refusal(Model(session), PendingPod.of(pod), pod, error)
     assert problem is not None
     cause = finding_of(problem, "kube-system")
     assert cause.key == case.key
@@ -83,6 +80,16 @@ def test_status_has_the_same_causes(monkeypatch: pytest.MonkeyPatch) -> None:
     assert roots["default/no-vpc"] == roots["default/pool-orphan"] == "orphan"
 
 
+def test_the_log_has_the_error_of_a_subnet_whose_status_lacks_it() -> None:
+    (record,) = read_records(RECORD)
+    cluster = ChangedCluster(str(SNAPSHOT))
+    with closing(cluster.session) as session:
+        cluster.set_log(session.app_pods("kube-ovn-controller")[0].name, "\n".join(record["log"]))
+        subject = PendingPod.named(Pod, "default/vpc-mismatch")
+        (problem,) = check_subjects(Model(session), [subject]).by_subject[subject]
+    assert problem.facts()["why"] == failed_attempt(record["log"], "subnet", "foreign")
+
+
 def test_a_requested_address_is_not_shown_as_assigned(session: Cluster) -> None:
     assert Pod(session.source.get(POD_RESOURCE, "default", "taken")).ovn_annotation("ip_address")
     assert find_destination(session, "default/taken", "default").ips == ()
@@ -102,7 +109,7 @@ def test_pods_beyond_the_limit_are_marked_as_not_looked_up(
 def test_an_obstacle_that_the_error_does_not_confirm_is_not_blamed(session: Cluster) -> None:
     pod = Pod(session.source.get(POD_RESOURCE, "default", "taken"))
     subject = PendingPod.of(pod)
-    cause = find_refusal(Model(session), subject, pod, "etcd is read-only", str)
+    cause = find_refusal(Model(session), subject, pod, "etcd is read-only")
     assert cause == Refused(subject, "etcd is read-only")
 
 

@@ -76,7 +76,7 @@ def test_a_full_pool_of_another_subnet(session: Cluster, monkeypatch: pytest.Mon
     annotate_pods(monkeypatch, logical_switch="ovn-default")
     pod = Pod(session.source.get(PODS, "default", "pool-full"))
     subject = PendingPod.of(pod)
-    cause = find_refusal(Model(session), subject, pod, "NoAvailableAddress", str)
+    cause = find_refusal(Model(session), subject, pod, "NoAvailableAddress")
     assert cause == ForeignPool(subject, "single", "priv-net", "ovn-default")
 
 

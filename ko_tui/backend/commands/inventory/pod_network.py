@@ -330,8 +330,8 @@ def _explained(
     if step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
         model = current_model(cluster)
         with suppress(UnreadError):  # the step is missing, whatever its cause
-            refusal = find_refusal(model, PendingPod.of(pod), pod, messages.failure, messages.subnet_failure)
-            step = finding_of(refusal, model.namespace) if refusal else step
+            if refusal := find_refusal(model, PendingPod.of(pod), pod, messages.failure):
+                step = finding_of(refusal, model.namespace)
     elif component == CNI and not pod.ip:
         step = _with_advice_of_error(step, messages.last_line or _plugin_error(cluster, pod))
     try:

@@ -52,10 +52,6 @@ class ComponentMessages:
         """The error that ended the controller's last attempt, from its log or else from an event; "" if none."""
         return failed_attempt(self._lines, "pod", self._pod.key) or self.event
 
-    def subnet_failure(self, name: str) -> str:
-        """Return the error that ended the controller's last attempt to set up a Subnet; "" if none."""
-        return failed_attempt([text for _, text in self._log if name in text], "subnet", name)
-
     @cached_property
     def event(self) -> str:
         """The last warning event about the network of the pod, or ""."""

@@ -6,7 +6,7 @@ checked too, in the controller's order (Kube-OVN 1.14 to 1.16, pkg/controller/po
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
@@ -118,7 +118,7 @@ def check_request(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Pr
         NETWORK_ANNOTATIONS
     )
     if awaits_controller(pod) and not is_of_other_cni:
-        problem = find_refusal(model, subject, pod, _pod_error(model, pod.key), partial(_subnet_error, model))
+        problem = find_refusal(model, subject, pod, _pod_error(model, pod.key))
         if isinstance(problem, Refusal):
             yield problem
 
@@ -135,16 +135,14 @@ def _pod_error(model: Model, key: str) -> str:
 
 @fact("logs")
 def _subnet_error(model: Model, name: str) -> str:
+    """Return the last error of the controller about a Subnet, whose status may not have it."""
     return failed_attempt(controller_errors(model.cluster), "subnet", name)
 
 
-def find_refusal(
-    model: Model, subject: ObjectSubject, pod: Pod, error: str, subnet_error: Callable[[str], str]
-) -> Problem | None:
+def find_refusal(model: Model, subject: ObjectSubject, pod: Pod, error: str) -> Problem | None:
     """Return why the controller does not set up a pod; None if neither its ``error`` nor the objects show a reason.
 
-    The error decides among the reasons in the objects. ``subnet_error`` returns the controller's last error about a
-    Subnet, whose status may not have it. Raises UnreadError if there is no reason, and an object was not read.
+    The error decides among the reasons in the objects. Raises UnreadError if it finds none and a read has failed.
     """
     unread = None
     for check in _object_checks(model, subject, pod):
@@ -154,7 +152,7 @@ def find_refusal(
         except UnreadError as failure:
             unread = failure
     if error:
-        return _refusal_in_error(model, subject, pod, error, subnet_error)
+        return _refusal_in_error(model, subject, pod, error)
     if unread:
         raise unread
     return None
@@ -164,14 +162,12 @@ def _is_confirmed(problem: Problem, error: str) -> bool:
     return problem.is_confirmed_by(error) if isinstance(problem, Refusal) else NO_ADDRESS in error
 
 
-def _refusal_in_error(
-    model: Model, subject: ObjectSubject, pod: Pod, error: str, subnet_error: Callable[[str], str]
-) -> Refusal:
+def _refusal_in_error(model: Model, subject: ObjectSubject, pod: Pod, error: str) -> Refusal:
     subnet = pod.ovn_annotation("logical_switch") if "NoSubnet" in error else ""
     if switch := _NO_SWITCH.search(error):
         subnet = switch[1]
     if subnet:
-        why = subnet_error(subnet) or tr("kube-ovn-controller has not set it up")
+        why = _subnet_error(model, subnet) or tr("kube-ovn-controller has not set it up")
         return UnreadySubnet(subject, subnet, why)
     missing = _NOT_FOUND.search(error)
     for name, kind in KUBE_OVN_KINDS.items():
