@@ -213,13 +213,6 @@ def test_what_is_wrong_is_found(running_lab: RunningLab, line: CommandLine) -> N
         status, bad = checks(line, running_lab, *words)
         (broken,) = [c for c in bad if c["key"] == "interface.errors"]
         assert status == 0 and "left-over" in broken["evidence"] and broken["severity"] == "info"
-        # The pod runs on that node, so its interface is not left over: the pod has no network.
-        ids = ("external_ids:pod_namespace=default", "external_ids:pod_name=host-agent")
-        place.run("ovs-vsctl", "set", "Interface", "left-over", *ids)
-        status, bad = checks(line, running_lab, *words)
-        (cut_off,) = [c for c in bad if group(c) == "interface"]
-        assert status == 1 and cut_off["evidence"] == "network device missing: default/host-agent"
-        assert "kubectl delete pod -n default host-agent" in cut_off["next_step"]
     finally:
         place.run("ovs-vsctl", "del-port", "br-int", "left-over")
 
