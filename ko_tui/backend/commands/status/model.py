@@ -17,7 +17,7 @@ from ko_tui.backend.model.finding import NOTES, RANK, Finding, Severity, is_cons
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
 from ko_tui.backend.model.state.members import describe_unreached
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import Untranslated
@@ -171,17 +171,23 @@ class Health(Struct, frozen=True):
         return sorted(pairs, key=lambda pair: english(pair[0]))
 
     @property
-    def not_checked(self) -> list[tuple[str, str]]:
-        """The kinds that were not compared with their rows, joined for each distinct reason, with that reason."""
-        kinds_by_reason: dict[str, list[str]] = {}
-        for item in uncompared(self.checked):
-            if not item.is_error:  # those are in ``unread``
-                kinds_by_reason.setdefault(item.reason, []).append(item.kind)
+    def uncompared_kinds(self) -> list[UncomparedKind]:
+        """The kinds that were not compared with their rows."""
+        kinds = uncompared(self.checked)
         for error in self.checked.errors:
             if error.source == GATEWAYS and not error.is_error:
-                kinds_by_reason.setdefault(error.reason, []).append(NAT_GATEWAY)
+                kinds.append(UncomparedKind(NAT_GATEWAY, error.reason))
         if reason := self.plane.translation.unchecked:
-            kinds_by_reason.setdefault(reason, []).append("OVN_Southbound")
+            kinds.append(UncomparedKind("OVN_Southbound", reason))
+        return kinds
+
+    @property
+    def not_checked(self) -> list[tuple[str, str]]:
+        """Those of these kinds that are not in ``unread``, joined for each distinct reason, with that reason."""
+        kinds_by_reason: dict[str, list[str]] = {}
+        for item in self.uncompared_kinds:
+            if not item.is_error:
+                kinds_by_reason.setdefault(item.reason, []).append(item.kind)
         return [(join(", ", dict.fromkeys(kinds)), reason) for reason, kinds in kinds_by_reason.items()]
 
     @property

@@ -21,7 +21,7 @@ from ko_tui.backend.commands.status.model import ChassisHealth, Health, Timeline
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
-from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
+from ko_tui.backend.model.row_subjects import UncomparedKind
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod
 from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint
@@ -177,7 +177,7 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         severity=Severity.UNKNOWN if health.is_unknown else health.severity or Severity.OK,
         headline=health.headline,
         partial=health.partial,
-        not_checked=uncompared(health.checked),
+        not_checked=health.uncompared_kinds,
         in_progress=health.in_progress,
         taken_at=utc_time(health.taken_at),
         namespace=health.namespace,
