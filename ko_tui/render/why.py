@@ -9,6 +9,7 @@ from ko_tui.backend.commands.inventory.why import Why, WhyResult
 from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.render.grid import render_reach
 from ko_tui.render.lines import BLANK
 from ko_tui.render.page import Block, Page
@@ -27,7 +28,9 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
             steps = report_lines(result.checks, page.text_width, show_passed=True, in_order=True)
             return [[(result.title, "strong")], *steps]
         case ReachResult():
-            causes = [finding for finding in result.findings if "selector" in finding.facts]
+            causes = [
+                finding for finding in result.findings if is_of_problem(finding) or finding.key == "unread"
+            ]
             sources = render_reach(result, ReachQuery(words, all=query.all), page)
             cause_lines = report_lines(causes, page.text_width, show_passed=True)[1:]  # the first is empty
             return [*cause_lines, BLANK, *sources] if causes else sources

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.model.finding import Finding, Severity, plain_facts
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.i18n import Phrase
 from ko_tui.ovn.verdict import Verdict
 
@@ -25,7 +25,7 @@ def verdict_finding(
     severity = Severity.WARNING if verdict is None else SEVERITY_OF[verdict]
     for text in (title, next_step):
         if isinstance(text, Phrase) and not text.context:
-            facts = plain_facts(text.named_values) | facts
+            facts = {**text.named_values, **facts}
     return Finding(severity, key, title, next_step=next_step, facts=facts, verdict=verdict)
 
 

@@ -11,6 +11,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
 
 
 class EndpointProblems:
@@ -24,6 +25,15 @@ class EndpointProblems:
                 self._by_name[problem.subject.name].append(problem)
             elif owner := problem.owner:
                 self._by_object[owner.kind, owner.path].append(problem)
+        self._of_node_ports: dict[tuple[str, str], list[Problem]] = defaultdict(list)  # by VPC and node
+        for problem in result.problems:
+            subject = problem.subject
+            if (
+                isinstance(subject, Nic)
+                and subject.endpoint.kind == "node"
+                and problem.verdict is Verdict.DROPPED
+            ):
+                self._of_node_ports[subject.endpoint.vpc, subject.node].append(problem)
         for difference in differences_in(result.problems):
             if difference.uuid:
                 self._by_object[difference.table, difference.uuid].append(difference)
@@ -34,7 +44,7 @@ class EndpointProblems:
     @property
     def names(self) -> set[str]:
         """The names of the endpoints, ports and objects that have a problem."""
-        return {*self._by_name, *(name for _, name in self._by_object)}
+        return {*self._by_name, *(name for _, name in (*self._by_object, *self._of_node_ports))}
 
     def own(self, endpoint: Endpoint) -> Sequence[Problem]:
         """Return those of its port, and the rows that change its traffic. With hostNetwork, it has its node's port."""
@@ -50,6 +60,12 @@ class EndpointProblems:
             return self._by_object.get(("Service", endpoint.title), ())
         of_subnet = self._by_object.get(("Subnet", endpoint.switch), ())
         return [*of_subnet, *self._by_object.get(("Node", endpoint.node), ())]
+
+    def of_node_port(self, endpoint: Endpoint) -> Sequence[Problem]:
+        """Return those that cut a pod off from its node. Only overlay pods in the node's VPC use that port."""
+        if endpoint.kind != "pod" or endpoint.host_network or endpoint.vlan:
+            return ()
+        return self._of_node_ports.get((endpoint.vpc, endpoint.node), ())
 
     def of_object(self, item: ObjectRef) -> Sequence[Problem]:
         """Return those of an object or a row."""

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.model.row_subjects import RowBatch
+from ko_tui.backend.model.row_subjects import ObjectRows, RowBatch
 from ko_tui.backend.network.control_plane.subject import (
     Central,
     Components,
@@ -34,3 +35,8 @@ ALL_SUBJECTS: tuple[type[Subject], ...] = (
     *TOPOLOGY,
     *AUDITS,
 )
+
+
+def service_subjects(name: str) -> list[Subject]:
+    """Return the subjects of the Service ``namespace/name``: the object, and its rows."""
+    return [ObjectAudit.named(Service, name), ObjectRows.named(Service, name)]

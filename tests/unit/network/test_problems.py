@@ -112,6 +112,25 @@ def test_map_marks_the_objects_that_it_shows(cluster: ChangedCluster, example: E
         assert not shown or any(problem.key in keys(entry.problems) for entry in shown)
 
 
+@examples_of("services")
+@pytest.mark.sample(every=2)
+def test_why_names_the_problem_of_a_service_or_its_subnet(cluster: ChangedCluster, example: Example) -> None:
+    example.change(cluster)
+    owner = problem_of(example, check_everything(Model(cluster.session), example)).owner
+    if owner.kind in ("Service", "Subnet"):
+        why = Why(owner.kind.lower(), (owner.path,)).run(cluster.session)
+        assert example.problem.key in keys(why.findings)
+        assert not why.ok
+
+
+def test_pod_depends_on_the_port_of_its_node(cluster: ChangedCluster) -> None:
+    cluster.set_south("Port_Binding", "logical_port=node-kube-ovn-worker2", chassis=["set", []])
+    (row,) = Pods("~^default/web-1$").run(cluster.session).pods
+    assert row.check == "port.unbound"
+    assert "port.unbound" in keys(Why("default/web-1").run(cluster.session).findings)
+    assert Why("default/server").run(cluster.session).ok
+
+
 @each_example
 @pytest.mark.sample(every=4)
 def test_failed_read_keeps_the_problem_or_is_unknown(

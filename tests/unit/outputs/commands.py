@@ -24,7 +24,7 @@ WITH_JSON = {
     "when": "when default/client svc/default/empty tcp 80",
     "changes": "changes --all",
     "acl-sample": "acl-sample decode 200",
-    "explain-trace": "explain ../../fixtures/pasted/ko-trace-receiver-drops.txt",
+    "explain-trace": "explain ../../../fixtures/pasted/ko-trace-receiver-drops.txt",
     "explain-match": "explain --match 'ip4.src == 10.16.0.0/16 && tcp.dst == 80 && reg0[7] == 1'",
     "status": "status",
     "nb-status": "nb status",
@@ -52,7 +52,7 @@ TEXT_ONLY = {
     "tcpdump": "tcpdump default/client",
     "log": "log ovn",
     "reload": "reload",
-    "snapshot": "snapshot show ../../../ko_tui/demo/demo.kosnap",
+    "snapshot": "snapshot show ../../../../ko_tui/demo/demo.kosnap",
     "rbac": "rbac --explain",
     "config": "config --defaults",
 }

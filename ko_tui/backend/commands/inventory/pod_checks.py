@@ -40,7 +40,7 @@ def check_one_pod(
 ) -> EndpointChecks:
     """Check the NICs of a pod, what they depend on, and the rows of the objects ``blamed`` for its traffic."""
     with closing(Model(cluster, is_narrow=True)) as model:
-        ports = [nic_of_port(model, f"{NODE_PORT}{nic.node}") if nic.host_network else nic for nic in nics]
+        ports = [*nics, nic_of_port(model, f"{NODE_PORT}{nics[0].node}")]
         subjects: list[Subject] = [Nic.of(nic) for nic in ports if nic and needs_port(nic)]
         subjects += (SubnetGateway.named(Subnet, nic.switch) for nic in nics if nic.switch)
         subjects += () if cluster.is_past else pod_subjects(model, nics, blamed)

@@ -18,7 +18,7 @@ from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.doubts import STALE
 from ko_tui.backend.model.finding import RANK, Finding, Severity
-from ko_tui.backend.model.findings import cluster_findings, in_brief, is_of_problem, pod_finding
+from ko_tui.backend.model.findings import cluster_findings, finding_of, in_brief, is_of_problem, pod_finding
 from ko_tui.backend.model.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.pods import INSIDE_PODS
 from ko_tui.backend.model.problem import Problem, Subject
@@ -58,11 +58,12 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         """Return the problems of an endpoint and of what it depends on, causes first; then its rows that differ."""
         own = self.problems.own(endpoint)
         shown = [problem for problem in (*own, *self.problems.inherited(endpoint)) if problem.brief]
+        of_node = [finding_of(problem, self.namespace) for problem in self.problems.of_node_port(endpoint)]
         if not own and not shown:
-            return []
+            return of_node
         shown.sort(key=self.result.causes.__contains__)
         rows = dict.fromkeys(self._row_findings[item.group, item.label] for item in differences_in(own))
-        return [*(pod_finding(problem, self.namespace) for problem in shown), *rows]
+        return [*(pod_finding(problem, self.namespace) for problem in shown), *rows, *of_node]
 
     @cached_property
     def _row_findings(self) -> Mapping[Hashable, Finding]:

@@ -33,6 +33,7 @@ from ko_tui.backend.commands.status.connections import TARGET_NAMES, TARGET_PHRA
 from ko_tui.backend.commands.status.consequences import POD_KEYS, UNVERIFIED
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
+from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     CRASHED,
     Crash,
@@ -42,7 +43,7 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
-from ko_tui.backend.model.findings import finding_of, noting_unread
+from ko_tui.backend.model.findings import add_unread, cluster_findings, finding_of, noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_subject
 from ko_tui.backend.model.names.pod_lookup import workload_pods
@@ -57,6 +58,7 @@ from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.selected_pods import why_empty
+from ko_tui.backend.network.subjects import service_subjects
 from ko_tui.backend.network.subnets.manifests import check_applied_subnets
 from ko_tui.errors import UsageError
 from ko_tui.i18n import join, tr
@@ -130,21 +132,31 @@ def _diagnose(
 
 
 def _explain_service(cluster: Cluster, service: Endpoint, cancel: Cancel, frontend: Frontend) -> ReachResult:
-    """Return which sources can connect to a Service and, if it has no ready endpoint, why."""
+    """Return the problems of a Service, and which sources can connect to it."""
     result = ReachQuery((service.key,)).execute(cluster, cancel, frontend)
-    if all(reach.key != NoEndpoints.key for reach in result.sources):
+    if cluster.is_past:
         return result
-    causes = findings_of(_empty_service_causes, current_model(cluster), service)
-    return replace(result, findings=[*causes, *result.findings])
+    is_empty = any(reach.key == NoEndpoints.key for reach in result.sources)
+    findings = findings_of(_service_findings, current_model(cluster), service.title, is_empty)
+    own = [_with_cluster_flags(cluster, finding) for finding in findings]
+    result = replace(result, findings=[*own, *result.findings])
+    worst = Report("", own).worst if own else Severity.OK
+    if worst in (Severity.CRITICAL, Severity.WARNING):
+        return replace(result, ok=False)
+    return replace(result, ok=None) if result.ok and worst is Severity.UNKNOWN else result
 
 
-def _empty_service_causes(model: Model, service: Endpoint) -> list[Finding]:
-    causes: list[Finding] = []
-    with noting_unread(causes):
-        if item := model.object(Service, service.title):
-            cause = finding_of(why_empty(model, item), model.namespace)
-            causes.append(_with_cluster_flags(model.cluster, cause))
-    return causes
+def _service_findings(model: Model, name: str, is_empty: bool) -> list[Finding]:
+    result = check_subjects(model, service_subjects(name))
+    problems = [problem for problem in result.problems if not isinstance(problem, NoEndpoints)]
+    findings = cluster_findings(problems, result.causes, model.namespace)
+    for error in result.errors:
+        if error.withholds_verdict:
+            add_unread(findings, error)
+    with noting_unread(findings):
+        if is_empty and (service := model.object(Service, name)):
+            findings.insert(0, finding_of(why_empty(model, service), model.namespace))
+    return findings
 
 
 def _with_cluster_flags(cluster: Cluster, finding: Finding) -> Finding:

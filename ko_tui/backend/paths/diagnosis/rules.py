@@ -22,7 +22,7 @@ from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import add_unread, unread_finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.packet_findings import SEVERITY_OF, verdict_finding
 from ko_tui.backend.model.ports import BINDINGS
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.paths.diagnosis import (
@@ -48,7 +48,13 @@ DiagnosisRule = Callable[[TracedPacket, Model], Finding | None]
 def logical_flows(trace: TracedPacket, model: Model) -> Finding:
     """Return the verdict of the flows themselves. Its key is the reason of their outcome, such as ``acl``."""
     flows = trace.flows
-    return verdict_finding(trace.reason or "no_outcome", flows.verdict, flows.headline, decided_by="flows")
+    return Finding(
+        SEVERITY_OF[flows.verdict],
+        trace.reason or "no_outcome",
+        flows.headline,
+        facts={"decided_by": "flows"},
+        verdict=flows.verdict,
+    )
 
 
 RULES: tuple[DiagnosisRule, ...] = (
