@@ -186,7 +186,7 @@ def test_the_path_of_a_packet_to_its_sender_is_only_the_sender(ends: str) -> Non
 def test_a_reply_that_is_routed_out_needs_no_snat(
     monkeypatch: pytest.MonkeyPatch, state: str, key: str
 ) -> None:
-    monkeypatch.setattr(route_rules, "_external_router_port", lambda *_: ("router", "port"))
+    monkeypatch.setattr(exit_rules, "_external_router_port", lambda *_: ("router", "port"))
     monkeypatch.setattr(TracedPacket, "last_address", lambda *_: CLIENT.ips[0])
     bindings = PortBindings({})
     bindings.networks["localnet.net"] = "provider"
