@@ -190,7 +190,7 @@ def test_a_reply_that_is_routed_out_needs_no_snat(
     monkeypatch.setattr(TracedPacket, "last_address", lambda *_: CLIENT.ips[0])
     bindings = PortBindings({})
     bindings.networks["localnet.net"] = "provider"
-    monkeypatch.setattr(route_rules, "known_bindings", lambda _: bindings)
+    monkeypatch.setattr(exit_rules, "known_bindings", lambda _: bindings)
     finding = exit_rules.leaves_untranslated(delivered(to="localnet.net", ct=(state,)), Model(None))
     assert finding is not None
     assert finding.key == key
