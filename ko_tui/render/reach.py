@@ -13,7 +13,6 @@ from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.model.node_limit import NodeLimit
     from ko_tui.backend.paths.reach.result import Reach
 
 
@@ -76,12 +75,6 @@ def reach_summary(results: Sequence[Reach], *, brief: bool = False) -> str:
     if brief and unknown < len(results):
         return summary
     return with_unknown(summary, unknown, len(results))
-
-
-def with_left_out(summary: str, nodes: NodeLimit | None) -> str:
-    """Return a summary with the number of nodes that were not queried, if there are any."""
-    count = len(nodes.left_out) if nodes is not None else 0
-    return tr("{text}; {count:,} nodes not queried", text=summary, count=count) if count else summary
 
 
 def reach_groups(results: Sequence[Reach]) -> list[list[Reach]]:

@@ -72,6 +72,9 @@ def repair_lines(
     ``add_cluster_flags`` makes a suggested command of ko-tui use the same cluster.
     """
     packet = shlex.quote(result.request.line())
+    if result.works and not result.ok:
+        headline = f"{glyphs().unknown} {tr('Whether it works now is unknown.')}"
+        return text_lines(headline, *map(unreadable_text, result.findings), tone="warn")
     if result.works:
         advice = tr(
             "If it still fails, check that the receiver listens on this port, or watch the real packets: {command}",

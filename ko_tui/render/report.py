@@ -28,7 +28,7 @@ MAX_LISTED = 5  # if more objects have the same result, it is shown only once
 
 def render_report(result: ReportResult, query: Diagnose | EnvCheck | Tuning | Why, page: Page) -> list[Line]:
     """Render ``ko-tui env-check``: the number of checks by severity, then the checks."""
-    return [_heading(result), *report_lines(result.checks, page.text_width, show_passed=query.all)]
+    return [report_heading(result), *report_lines(result.checks, page.text_width, show_passed=query.all)]
 
 
 def render_diagnosis(result: ReportResult, query: Diagnose, page: Page) -> list[Line]:
@@ -47,10 +47,11 @@ def render_diagnosis(result: ReportResult, query: Diagnose, page: Page) -> list[
     hint: Line = [(f" {tr('All checks with their details: --all')}", "dim")]
     rest = [*(_note_line(alike, width) for alike in notes.values()), *not_checked_lines(skipped, width), hint]
     verdict = text_lines(tr("No problems found"), tone="good") if result.ok else []
-    return [*verdict, _heading(result), *report_lines(in_full, width, show_passed=False), *spaced(rest)]
+    return [*verdict, report_heading(result), *report_lines(in_full, width, show_passed=False), *spaced(rest)]
 
 
-def _heading(result: ReportResult) -> Line:
+def report_heading(result: ReportResult) -> Line:
+    """Return the title of a report with the number of its checks by severity."""
     return [(tr("{name}: {text}", name=result.title, text=result.summary or tr("no checks ran")), "strong")]
 
 

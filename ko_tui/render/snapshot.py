@@ -28,9 +28,9 @@ def render_snapshot(result: SnapshotResult, query: SnapshotQuery, page: Page) ->
             )
             if replacements_file:
                 yield text_block(_redaction_texts(replacements_file))
-            yield from (Note(text, bare=True) for text in failure_texts(manifest))
+            yield from (Note(text, bare=True) for text in _failure_texts(manifest))
         case SnapshotContents(label, manifest):
-            yield text_block([*_manifest_texts(label, manifest), *failure_texts(manifest)])
+            yield text_block([*_manifest_texts(label, manifest), *_failure_texts(manifest)])
         case DatabaseContents(label, name, version, rows):
             tables = (f"  {table:<24} {count:>9}" for table, count in rows.items())
             yield text_block([f"{label}: {name} {version}", *tables])
@@ -64,7 +64,7 @@ def _manifest_texts(label: str, manifest: SnapshotManifest) -> Iterator[str]:
         yield f"  {name:<12} {sum(parts) / 1e6:>8.2f} MB  {count}"
 
 
-def failure_texts(manifest: SnapshotManifest) -> Iterator[str]:
+def _failure_texts(manifest: SnapshotManifest) -> Iterator[str]:
     """Yield a line for each reason why parts were not saved, with the first few of these parts."""
     parts_by_reason = defaultdict(list)
     for failure in manifest.failed:

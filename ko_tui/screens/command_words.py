@@ -29,7 +29,7 @@ SCREEN_FLAGS: Mapping[str, Sequence[str]] = {
     "status": ["--watch"],
     "pods": ["-n", "-l", "-k", "--by", "--problems"],
     "trace": ["-n", *(f"--{setting.option}" for setting in SETTINGS), "-v"],
-    "reach": ["-n", "--from", "--to", "--by", "--all"],
+    "reach": ["-n", "--from", "--to", "--by", "--all", "--all-nodes"],
     "changes": ["-n", "--since", "--all", "--effects"],
     "drops": ["--all", "--watch"],
     "what-if": ["-n", "--delete", "--all"],

@@ -1,4 +1,4 @@
-"""The banner that shows why a screen could not load, and the countdown to the next attempt."""
+"""The banner that shows why a screen could not load and when it retries, or else the caveats of its content."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
 from ko_tui.screens.content import ContentScreen
+from ko_tui.util.escaping import one_line
 from ko_tui.widgets.bars import Banner
 
 RETRY_SECONDS = (5, 10, 20, 30)
@@ -49,9 +50,12 @@ class ErrorBanner:
         self._stop_countdown()
 
     def draw(self) -> None:
-        """Draw the error; without one, a warning while the API server is slow."""
+        """Draw the error; without one, a warning while the API server is slow, or else the caveats."""
         line = self._error_line(self.error) if self.error is not None else self._slow_api_line()
-        self._screen.query_one(Banner).show_message(line)
+        self._screen.query_one(Banner).show_message(line or self._caveat_line())
+
+    def _caveat_line(self) -> Line:
+        return [(f" {glyphs().warn} {one_line(tr(text))}", "warn") for text in self._screen.caveats]
 
     def _error_line(self, error: KoError) -> Line:
         retry = ""

@@ -81,6 +81,7 @@ class BackgroundTask:
     stopping: bool = False
     has_partial_result: bool = False
     activity: str = ""  # the text of its lasting steps
+    caveats: list[str] | None = None  # set by the thread, if the result replaces those of the screen
     cancel: Cancel | None = None  # set by the thread
     done: threading.Event = field(default_factory=threading.Event)
 

@@ -1,29 +1,26 @@
-"""The What-if screen, which shows the effect of a change on connections, and the repairs for a trace."""
+"""The What-if screen, which shows the effect of a change on connections."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.commands.what_if.repairs import FixResult, find_repairs
-from ko_tui.backend.commands.what_if.trial import AppliedChange, prepare_change, try_change
-from ko_tui.backend.network.writers.manifests import read_manifests, read_text
+from ko_tui.backend.commands.what_if.what_if_query import WhatIf
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
-from ko_tui.render.what_if import comparison_lines
+from ko_tui.render.page import Page
+from ko_tui.render.what_if import render_what_if
 from ko_tui.screens.command_prompt import open_command_prompt
 from ko_tui.screens.command_words import NBCTL, read_words
 from ko_tui.screens.file_names import expand_home
+from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.text import TextScreen
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.paths.trace.request import TraceRequest
 
 EXAMPLES = {
     ":what-if policy.yaml": N_("NetworkPolicies, Subnets, Vpcs and more"),
@@ -56,33 +53,27 @@ class WhatIfScreen(TextScreen):
         self.crumb = args
         self.topic = "what-if"
         self.taken_at = 0.0
+        self.caveats = ()
         self.view.show_lines([])
         self.load(fresh=True)
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Line]:
         """Try a file of manifests, or ``nbctl COMMAND``, on a copy of the databases."""
         given = read_words("what-if", self.crumb)
-        first, *rest = _split_change(given.rest)
-        copy = OvnCopy(session, cancel=cancel)
-        change: Callable[[], AppliedChange | None]
-        if first in NBCTL:
-            change = partial(copy.nbctl, rest)
-        else:
-            manifests = read_manifests(
-                read_text(expand_home(first)), first, given.value("-n") or session.default_namespace
-            )
-            change = prepare_change(session, copy, manifests, delete="--delete" in given.options)
-        comparison = try_change(session, copy, change)
-        return comparison_lines(comparison, everyone="--all" in given.options)
+        args = _split_change(given.rest)
+        is_command = args[0] in NBCTL
+        query = WhatIf(
+            file="" if is_command else expand_home(args[0]),
+            nbctl=shlex.join(args) if is_command else "",
+            delete="--delete" in given.options,
+            all="--all" in given.options,
+            namespace=given.value("-n"),
+        )
+        return list(render_what_if(run_query(self, query, session, cancel), query, Page()))
 
     def show_result(self, result: list[Line]) -> None:
         self.view.show_lines(result, fold=True)
         self.mark_loaded("")
-
-
-def load_repairs(request: TraceRequest, session: Cluster, cancel: Cancel) -> FixResult:
-    """Return the repairs for a connection. Raises what ``find_repairs`` raises."""
-    return find_repairs(session, OvnCopy(session, cancel=cancel), request)
 
 
 def _split_change(text: str) -> list[str]:

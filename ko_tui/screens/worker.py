@@ -52,6 +52,7 @@ class WorkerScreen(CompatScreen):
         super().__init__()
         self.tasks: dict[str, BackgroundTask] = {}  # by topic
         self.notices = Notices(self, self.show_text)
+        self.caveats: Sequence[str] = ()  # the doubts and notes on the content, for the banner
         self._held: list[TaskMessage] = []
 
     @property
@@ -139,7 +140,7 @@ class WorkerScreen(CompatScreen):
             with tracking(cancel, show, delay=progress_delay), collecting_crashes() as crashes:
                 outcome = task.outcome(lambda: _ask(holder.session(), task, function, cancel))
             self.post_message(outcome)
-            if crashes and task.label:  # not every result has a place for findings
+            if crashes and task.label and crashes[0].title not in (task.caveats or ()):
                 self.post_message(CheckCrashed(task.topic, task.id, crashes[0].title))
         finally:
             holder.running.discard(task)
@@ -153,6 +154,12 @@ class WorkerScreen(CompatScreen):
         for task in tuple(self.tasks.values()):
             if task.cancel is cancel:
                 self.post_message(Progress(task.topic, task.id, value, latest))
+
+    def report_caveats(self, cancel: Cancel, texts: Sequence[str]) -> None:
+        """Replace :attr:`caveats` when the task that has ``cancel`` ends. Call it from the task's thread."""
+        for task in tuple(self.tasks.values()):
+            if task.cancel is cancel:
+                task.caveats = list(dict.fromkeys(texts))
 
     def cancel_task(self, topic: str) -> bool:
         """Cancel the task of a topic, and return whether there was one."""
@@ -233,6 +240,8 @@ class WorkerScreen(CompatScreen):
             self._held.append(message)
             return
         del self.tasks[message.topic]
+        if task.caveats is not None:
+            self.caveats = task.caveats
         self.tasks_changed()
         try:
             if isinstance(message, TaskResult):

@@ -8,6 +8,7 @@ from typing import Any
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.object_cache import ObjectCache
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas.replica import Replica
 from ko_tui.backend.access.session import open_session
 from tests.support.folders import FIXTURES
 
@@ -17,6 +18,7 @@ ON_MODEL = f"--snapshot={MODEL_FILE}"
 """The option that runs a command on it."""
 MODEL_COMMAND = shlex.join(("ko-tui", "--snapshot", MODEL_FILE))
 """How the commands start that ko-tui suggests for it."""
+DOUBT = "OVN_Southbound has lost quorum."
 
 
 def open_model() -> Cluster:
@@ -28,3 +30,8 @@ def uncached(cluster: Cluster) -> Any:
     """Return the source below a cluster's object cache, for a test that changes what it has saved."""
     assert isinstance(cluster.source, ObjectCache)
     return cluster.source.uncached
+
+
+def put_in_doubt(cluster: Cluster) -> None:
+    """Mark the copy of the southbound database as possibly stale."""
+    cluster.cache.put(("replica", "sb"), Replica(cluster.database("sb"), doubt=DOUBT))

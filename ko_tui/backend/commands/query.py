@@ -188,6 +188,9 @@ class Frontend:
     def update(self, result: Result) -> None:
         """Show a result as :meth:`emit` does, but on a terminal in place of the last one."""
 
+    def preview(self, part: object) -> None:
+        """Show a finished part of the result while the query runs. Only screens do."""
+
     def clear(self) -> None:
         """Clear the terminal, as :meth:`update` does first."""
 
@@ -209,8 +212,8 @@ class Frontend:
 
 
 @contextmanager
-def counting_checks() -> Iterator[Callable[[list[Finding]], None]]:
-    """Provide a callback that counts findings in the line of progress. It may be called from any thread."""
+def counting_checks(frontend: Frontend) -> Iterator[Callable[[list[Finding]], None]]:
+    """Provide a callback that previews findings, and counts them in the line of progress, from any thread."""
     places: set[str] = set()
     failed: list[Finding] = []
     lock = threading.Lock()
@@ -222,6 +225,7 @@ def counting_checks() -> Iterator[Callable[[list[Finding]], None]]:
                 places.update(finding.object for finding in findings if finding.object)
                 failed.extend(finding for finding in findings if finding.severity not in PASSED)
                 counter.update(counter.done + len(findings), places=len(places), failed=len(failed))
+            frontend.preview(findings)
 
         yield add
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 
@@ -10,6 +10,7 @@ from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
+from ko_tui.backend.model.crashes import CRASHED
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.backend.model.unread import UnreadError
@@ -31,6 +32,11 @@ def doubts(cluster: Cluster) -> list[Finding]:
         for reason in dict.fromkeys(reasons)
         if reason
     ]
+
+
+def doubts_among(findings: Iterable[Finding]) -> list[Finding]:
+    """Return the findings that put a whole result in doubt: stale data, missing endpoints, or a crashed check."""
+    return [finding for finding in findings if finding.key in (STALE, "inventory.incomplete", CRASHED)]
 
 
 def _stale_reasons(cluster: Cluster, name: DatabaseName) -> Iterator[str]:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.status.consequences import UNREACHABLE, connection_findings
+from ko_tui.backend.model.doubts import doubts_among
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.paths.reach.failures import MAX_NAMED
@@ -19,9 +20,9 @@ from ko_tui.render.status.signs import RANKS, is_problem, worst
 from ko_tui.render.status.times import age_text, clock_time
 
 if TYPE_CHECKING:
+    from ko_tui.backend.commands.reach.check_query import CheckResult
     from ko_tui.backend.commands.status.model import Health
     from ko_tui.backend.commands.status.overview import Overview
-    from ko_tui.backend.paths.reach.connectivity import ConnectivityResult
     from ko_tui.errors import KoError
 
 TESTS = "tests"  # the key of a finding that only this screen has
@@ -139,10 +140,11 @@ def _status_problems(health: Health) -> Iterator[ListedProblem]:
         yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))
 
 
-def network_tests_finding(results: Sequence[ConnectivityResult]) -> Finding:
+def network_tests_finding(checked: CheckResult) -> Finding:
     """Return the results of the network tests as one finding."""
     severities = {False: Severity.WARNING, None: Severity.UNKNOWN, True: Severity.OK}
-    severity = Severity(worst(severities[result.passed] for result in results))
+    severity = severities[checked.ok]
+    results = checked.tests
     if severity is Severity.OK and any(result.unqueried_nodes for result in results):
         severity = Severity.INFO
     failures = [
@@ -150,6 +152,7 @@ def network_tests_finding(results: Sequence[ConnectivityResult]) -> Finding:
         for result in results
         if result.passed is False
     ]
+    failures += [doubt.title for doubt in doubts_among(checked.findings)]
     return Finding(
         severity,
         TESTS,

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 
 from ko_tui.backend.access.cluster.background import background_work
-from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops, read_drop_counters
+from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
 from ko_tui.backend.commands.drops.details import DropDetails, trace_form_line
-from ko_tui.backend.commands.drops.query import DropsResult
+from ko_tui.backend.commands.drops.query import Drops, DropsResult
 from ko_tui.backend.commands.operations.temporary.drop_sampling import MAX_NODES, SamplingPlan, plan_sampling
-from ko_tui.backend.commands.query import to_json
+from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, rate_text, top_rule, uncounted_text
@@ -26,6 +26,7 @@ from ko_tui.screens.drops.packets import PacketsScreen
 from ko_tui.screens.drops.rule_screen import NO_LOGICAL_FLOW, RuleScreen
 from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object
+from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.table import filter_command, pane_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets import bars
@@ -75,7 +76,7 @@ class DropsScreen(RuleScreen[RuleDrops]):
 
     def __init__(self) -> None:
         super().__init__()
-        self.drops: DropReport | None = None
+        self._result: DropsResult | None = None
         self.shows_routine = False
         self._recent_rates: dict[object, deque[float]] = {}  # by the key of a row
 
@@ -121,11 +122,16 @@ class DropsScreen(RuleScreen[RuleDrops]):
         self._show_rows()
         super().apply_args(given.rest)
 
-    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> DropReport:
+    @property
+    def drops(self) -> DropReport | None:
+        """The last reading."""
+        return self._result.report if self._result is not None else None
+
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Result:
         if fresh or self.drops is None:
-            return read_drop_counters(session, self.drops, cancel=cancel)
+            return run_query(self, Drops(previous=self.drops), session, cancel)
         with background_work():
-            return read_drop_counters(session, self.drops, most=NODES_PER_TURN, cancel=cancel)
+            return run_query(self, Drops(previous=self.drops, max_nodes=NODES_PER_TURN), session, cancel)
 
     def refresh_interval(self) -> float:
         """Return the configured interval, once there are rates. A snapshot is not refreshed."""
@@ -152,25 +158,26 @@ class DropsScreen(RuleScreen[RuleDrops]):
         text = tr("oldest node: {age}", age=bars.age_text(read_at))
         return [*super().facts(), age_piece(text, old=is_old(self.session, read_at))]
 
-    def show_result(self, result: DropReport) -> None:
+    def show_result(self, result: DropsResult) -> None:
+        report = result.report
         is_first = self.drops is None
-        is_first_rate = self.drops is not None and self.drops.seconds is None and result.seconds is not None
-        self.drops = result
-        self._record_rates(result)
+        is_first_rate = self.drops is not None and self.drops.seconds is None and report.seconds is not None
+        self._result = result
+        self._record_rates(report)
         self._show_rows()
-        if result.faults:
-            self.notices.warn(join(". ", (result.faults[0].title, result.faults[0].next_step)))
-        elif result.failed:
+        if report.faults:
+            self.notices.warn(join(". ", (report.faults[0].title, report.faults[0].next_step)))
+        elif report.failed:
             self.notices.warn(
-                tr("Not read: {nodes}. Press R for the reasons.", nodes=", ".join(result.failed))
+                tr("Not read: {nodes}. Press R for the reasons.", nodes=", ".join(report.failed))
             )
-        elif result.rules_error:
-            self.notices.warn(tr("Rules and objects are not shown: {why}", why=result.rules_error))
-        elif is_first and (unread := [finding for finding in result.unread if "tools" in finding.facts]):
+        elif report.rules_error:
+            self.notices.warn(tr("Rules and objects are not shown: {why}", why=report.rules_error))
+        elif is_first and (unread := [finding for finding in report.unread if "tools" in finding.facts]):
             self.notices.warn(unread[0].title)
         elif is_first and (summary := top_rule(self.table.rows)):
             self.notices.show(summary)
-        elif is_first_rate and not result.dropped:
+        elif is_first_rate and not report.dropped:
             self.notices.show(uncounted_text())
 
     def _record_rates(self, drops: DropReport) -> None:
@@ -194,6 +201,8 @@ class DropsScreen(RuleScreen[RuleDrops]):
             self.table.empty = _empty_text(self.drops)
         self.table.show(rows, follow=not self.pane.display)
         count = plural(len(rows), "{count} counter", "{count} counters by node", none="no drops")
+        if not rows and self._result is not None and _is_unknown(self._result):
+            count = tr("state unknown")
         if self.drops.faults:
             count = plural(
                 len(self.drops.faults), "{count} node without tunnels", "{count} nodes without tunnels"
@@ -278,15 +287,20 @@ class DropsScreen(RuleScreen[RuleDrops]):
     def raw_text(self) -> tuple[str, str]:
         if self.drops is None:
             return "", "plain"
-        return json_text(to_json(DropsResult.of(self.drops)), indent=2), "plain"
+        return json_text(to_json(self._result), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         return ["ko-tui drops", *self.drops.commands] if self.drops is not None else []
 
 
+def _is_unknown(result: DropsResult) -> bool:
+    """Return whether drops may have been missed. Nodes that only wait for their turn have a fact of their own."""
+    return result.ok is None and any(finding.key != "drops.left_out" for finding in result.findings)
+
+
 def _empty_text(drops: DropReport) -> str:
     if drops.faults:
         return tr("Packets for a broken tunnel are lost without being counted")
-    if drops.left_out:
+    if drops.unread:
         return tr("No packets were dropped on the nodes that were read.")
     return tr("No packets were dropped.")

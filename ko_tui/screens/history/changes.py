@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
 from ko_tui.backend.commands.history.effect import change_effect
-from ko_tui.backend.commands.history.queries import ChangesResult
+from ko_tui.backend.commands.history.queries import Changes, ChangesResult
 from ko_tui.backend.commands.query import to_json
-from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
-from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.history.changes import detail_lines, effect_lines
@@ -21,6 +19,7 @@ from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.command_words import read_words, split_filter
 from ko_tui.screens.demo_guide import note_results
 from ko_tui.screens.history.timeline import TimeLine
+from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
@@ -31,20 +30,11 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.model.database_log.log import DatabaseLog
     from ko_tui.backend.paths.reach.comparison import NetworkComparison
-    from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
+    from ko_tui.ovn.explain.changes import ObjectChange
     from ko_tui.screens.links import ObjectLookup
 
 HEADING = N_("Changes, newest first")
-
-
-class LoadedChanges(NamedTuple):
-    """The changes, the log that they come from, and the cluster's time when it was read."""
-
-    changes: ChangeSet
-    log: DatabaseLog
-    now: float
 
 
 class ChangesScreen(DetailsScreen["ObjectChange"]):
@@ -79,7 +69,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.since = ""
         self.namespace = ""
         self.shows_pods = False
-        self._loaded: LoadedChanges | None = None
+        self._loaded: ChangesResult | None = None
         self._effects: dict[tuple[int, int], list[Line]] = {}  # by the first and last transaction of a change
 
     def body(self) -> Iterable[Widget]:
@@ -132,16 +122,13 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         else:
             await super().action_back()
 
-    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> LoadedChanges:
-        changes, log = changes_since(
-            session, self.since, self.subject, everything=self.shows_pods, cancel=cancel
-        )
-        changes.listed = in_namespace(changes.listed, self.namespace)
-        return LoadedChanges(changes, log, cluster_now(session))
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> ChangesResult:
+        query = Changes(self.subject, self.since, all=self.shows_pods, namespace=self.namespace)
+        return run_query(self, query, session, cancel, shows_notes=False)  # the empty table has that note
 
-    def show_result(self, result: LoadedChanges) -> None:
+    def show_result(self, result: ChangesResult) -> None:
         self._loaded = result
-        rows = result.changes.listed
+        rows = result.change_set.listed
         self.table.empty = tr("No changes.")
         if self.subject and not self._opened_from_pods:
             self.table.empty = tr(
@@ -190,8 +177,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     def raw_text(self) -> tuple[str, str]:
         if self._loaded is None:
             return "", "plain"
-        result = ChangesResult.of(self._loaded.changes, self._loaded.log, self._loaded.now)
-        return json_text(to_json(result), indent=2), "plain"
+        return json_text(to_json(self._loaded), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         return [f"ko-tui changes {self._args()}".strip()]

@@ -8,11 +8,9 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 
 from ko_tui.backend.commands.history.connection_history import (
-    ConnectionHistory,
     StateChange,
-    connection_history,
 )
-from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.commands.history.queries import When, WhenResult
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
@@ -22,6 +20,7 @@ from ko_tui.render.history.log import origin_notes
 from ko_tui.render.lines import BLANK, plain
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.screens.history.timeline import TimeLine
+from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.table import DetailsScreen
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut
@@ -66,14 +65,17 @@ class HistoryScreen(DetailsScreen[StateChange]):
     def hints(self) -> Sequence[tuple[str, str]]:
         return super().hints() or (("left", tr("earlier")), ("right", tr("later")))
 
-    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> tuple[ConnectionHistory, float]:
-        return connection_history(session, self.request, cancel=cancel), cluster_now(session)
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> WhenResult:
+        return run_query(self, When((), request=self.request), session, cancel)
 
-    def show_result(self, result: tuple[ConnectionHistory, float]) -> None:
-        history, self._cluster_time = result
+    def show_result(self, result: WhenResult) -> None:
+        history = result.history
+        self._cluster_time = result.now
         self.table.show(history.states)
         self.pane.display = True
         headline = plain(connection_history_lines(history, self._cluster_time)[0])
+        if history.works and not result.ok:
+            headline = tr("Whether it works now is unknown.")
         self.mark_loaded(headline.rstrip(".。"))
         present_problems = [finding.title for finding in history.present_problems]
         self.notices.show(join(" ", (*present_problems, *origin_notes(history.log, self._cluster_time))))

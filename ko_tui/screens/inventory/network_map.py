@@ -10,12 +10,13 @@ from textual import events
 from textual.widget import Widget
 
 from ko_tui.backend.commands.inventory.map_entry import MapEntry, distinct_problems, is_serious
-from ko_tui.backend.commands.inventory.network_map import network_map
+from ko_tui.backend.commands.inventory.network_map import MapResult, NetworkMap
 from ko_tui.backend.commands.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.network_map import MapRow, entry_key, map_lines, map_rows, wrapped_rows
 from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.table import filter_command
 from ko_tui.util.escaping import json_text
 from ko_tui.util.filters import Filter, read_filter
@@ -129,7 +130,7 @@ class MapScreen(BaseScreen):
 
     def __init__(self) -> None:
         super().__init__()
-        self.entries: list[MapEntry] = []
+        self.result = MapResult((), ok=None)
 
     def body(self) -> Iterable[Widget]:
         yield ListPanel(MapView(id="map"), title=tr("VPCs, subnets and physical networks"))
@@ -138,17 +139,17 @@ class MapScreen(BaseScreen):
     def map(self) -> MapView:
         return self.query_one(MapView)
 
-    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[MapEntry]:
-        return network_map(session, cancel=cancel)
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> MapResult:
+        return run_query(self, NetworkMap(), session, cancel)
 
-    def show_result(self, result: list[MapEntry]) -> None:
-        self.entries = result
-        self.map.show(result)
-        serious = [is_serious(problem) for problem in distinct_problems(result)]
+    def show_result(self, result: MapResult) -> None:
+        self.result = result
+        self.map.show(result.entries)
+        serious = [is_serious(problem) for problem in distinct_problems(result.entries)]
         count = plural(sum(serious), "{count} problem", "{count} problems", none="no problems")
         if serious and not any(serious):
             count = plural(len(serious), "{count} warning", "{count} warnings")
-        self.mark_loaded(count)
+        self.mark_loaded(tr("state unknown") if result.ok is None else count)
 
     def current_object(self) -> ObjectLookup:
         return self.map.current.ref if self.map.current is not None else None
@@ -180,13 +181,13 @@ class MapScreen(BaseScreen):
         self.map.toggle_all()
 
     def save_text(self) -> str:
-        return "\n".join(plain(line).rstrip() for line in map_lines(self.entries, 120)) + "\n"
+        return "\n".join(plain(line).rstrip() for line in map_lines(self.result.entries, 120)) + "\n"
 
     def file_text(self, path: Path) -> str:
         return self.raw_text()[0] + "\n" if path.suffix == ".json" else self.save_text()
 
     def raw_text(self) -> tuple[str, str]:
-        return json_text(to_json(self.entries), indent=2), "plain"
+        return json_text(to_json(self.result), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         return ["ko-tui map"]

@@ -169,13 +169,7 @@ def _port_binding(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     rows = session.rows("sb", "Port_Binding", where=(f'logical_port="{endpoint.lsp}"',))
     if not rows.value:
         return [[(tr("Not in the SB database: ovn-northd has not created the port."), "bad")]]
-    binding = rows.value[0]
-    lines = row_lines(_age_title(rows.taken_at), binding)
-    if binding.get("chassis") in (None, "", ()):
-        return [[(tr("Not bound to any node: no node has an interface for it."), "bad")], *lines]
-    if binding.get("up") is False:
-        return [[(tr("Bound, but its flows are not installed yet (up is false)."), "warn")], *lines]
-    return lines
+    return row_lines(_age_title(rows.taken_at), rows.value[0])
 
 
 def _age_title(taken_at: float) -> str:

@@ -56,10 +56,14 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         )
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Owner]:
-        return [owner for owner in read_index(session, cancel=cancel).owners if owner.ref.kind in self.kinds]
+        index = read_index(session, cancel=cancel)
+        self.report_caveats(cancel, index.problems)
+        return [owner for owner in index.owners if owner.ref.kind in self.kinds]
 
     def show_result(self, result: list[Owner]) -> None:
-        self.table.empty = tr("The cluster has none.")
+        self.table.empty = (
+            tr("None among the objects that could be read.") if self.caveats else tr("The cluster has none.")
+        )
         self.table.show(result)
         self.mark_loaded(plural(len(result), "{count} item", "{count:,} items"))
         self.show_details()

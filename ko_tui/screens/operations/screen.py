@@ -10,27 +10,26 @@ from textual import events
 from textual.containers import Container
 from textual.widget import Widget
 
-from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.source import ExecCancelledError
+from ko_tui.backend.commands.query import Result
+from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.model.state.members import describe_servers
-from ko_tui.errors import KoError
+from ko_tui.errors import KoError, NotConfirmed
 from ko_tui.i18n import N_, tr
+from ko_tui.render.blocks import verbatim_lines
 from ko_tui.render.columns import Column
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line
-from ko_tui.render.report import report_lines
+from ko_tui.render.report import report_heading, report_lines
 from ko_tui.screens.completion_names import request_names
-from ko_tui.screens.confirmation import check_write_mode, confirm_change
+from ko_tui.screens.confirmation import TypedConfirmation, check_write_mode
 from ko_tui.screens.file_names import complete_path
 from ko_tui.screens.operations.definitions import (
     OPERATIONS,
     Operation,
-    OperationFunction,
-    OperationRun,
-    ProposedChange,
 )
+from ko_tui.screens.operations.runner import Confirmation, OperationProgress, Output, run_operation
 from ko_tui.screens.table import TableScreen
-from ko_tui.util.escaping import visible
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
@@ -39,9 +38,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.model.finding import Finding, Report
+    from ko_tui.backend.model.finding import Finding
 
 
 class OperationsScreen(TableScreen[Operation]):
@@ -71,7 +68,7 @@ class OperationsScreen(TableScreen[Operation]):
         self._prompted: Operation | None = None  # the one whose argument is being typed
         self._members: list[tuple[str, str]] = []  # (server ID, role), for completion
         self.checks: list[Finding] = []
-        self.texts: list[str] = []
+        self.output: list[Line] = []
         self.shows_passed = False
         self._stopped = False  # the shown operation was stopped by ctrl+c
 
@@ -80,7 +77,7 @@ class OperationsScreen(TableScreen[Operation]):
             table = LineTable[Operation](
                 [
                     Column(N_("OPERATION"), lambda operation: operation.name, "name", 17, 20),
-                    Column("", lambda operation: glyphs().warn if operation.propose else " ", "warn", 2, 2),
+                    Column("", lambda operation: glyphs().warn if operation.changes else " ", "warn", 2, 2),
                     Column(
                         N_("WHAT IT DOES"),
                         lambda operation: tr(operation.summary),
@@ -117,8 +114,8 @@ class OperationsScreen(TableScreen[Operation]):
         return () if self.focused is self.view else super().hints()
 
     def load(self, *, fresh: bool = False) -> None:
-        if fresh and self.shown_operation is not None:
-            self._submit(self.shown_operation, self.argument)
+        if fresh and self.shown_operation is not None and self._check_idle():
+            self._run(self.shown_operation, self.argument)
         for kind in ("node", "datapath"):
             request_names(self, kind)
 
@@ -146,21 +143,27 @@ class OperationsScreen(TableScreen[Operation]):
         if event.widget in (self.table, self.view):
             self.set_class(event.widget is self.view, "-reading")
 
-    def _start(self, operation: Operation, argument: str = "") -> None:
+    def _check_idle(self) -> bool:
+        """Return whether no change is running. If one is, show a warning."""
         running = self.tasks.get("operation")
-        if running is not None and running.cleans_up:
-            self.notices.warn(tr("{label} is still running. Press ctrl+c to stop it.", label=running.label))
+        if running is None or not running.cleans_up:
+            return True
+        self.notices.warn(tr("{label} is still running. Press ctrl+c to stop it.", label=running.label))
+        return False
+
+    def _start(self, operation: Operation, argument: str = "") -> None:
+        if not self._check_idle():
             return
         shown = self.table.shown()
         if operation in shown:  # one that a command starts is not selected yet
             with self.table.prevent(LineView.Moved):  # its handler would replace the next notice
                 self.table.cursor = shown.index(operation)
         refusal = tr("{name} changes the cluster, but ko-tui is read-only.", name=operation.name)
-        if operation.propose and not check_write_mode(self, refusal):
+        if operation.changes and not check_write_mode(self, refusal):
             return
         self._prompted = operation
         if argument or not operation.needs:
-            self._submit(operation, argument)
+            self._run(operation, argument)
         else:
             self._prompt_for_argument(operation)
 
@@ -194,49 +197,29 @@ class OperationsScreen(TableScreen[Operation]):
 
     def prompt_submitted(self, sign: str, text: str) -> None:
         if self._prompted is not None:
-            self._submit(self._prompted, text.strip())
+            self._run(self._prompted, text.strip())
 
-    def _submit(self, operation: Operation, argument: str) -> None:
-        """Run an operation that only reads; validate and confirm one that changes the cluster."""
-        if operation.run is not None:
-            self._run(operation, operation.run, argument)
-        elif operation.propose is not None:
-            propose = operation.propose
-            self.run_task(
-                "operation",
-                lambda session, _cancel: fresh_facts()(propose)(session, argument),
-                partial(self._confirm, operation, argument),
-                label=tr("checking {name}", name=operation.name),
-            )
+    def _confirm(self, change: Confirmation) -> None:
+        lines: list[Line] = [[(self.crumbs()[0], "strong")], BLANK, [(tr(change.effect), "warn")]]
+        self.app.push_screen(
+            TypedConfirmation(lines, change.target), lambda typed: change.answer(bool(typed))
+        )
 
-    def _confirm(self, operation: Operation, argument: str, proposal: ProposedChange) -> None:
-        lines: list[Line] = [
-            [(f"{operation.name} {argument}".strip(), "strong")],
-            BLANK,
-            [(tr(proposal.effect), "warn")],
-        ]
-        confirm_change(self, lines, proposal.target, lambda: self._run(operation, proposal.run, argument))
-
-    def _run(self, operation: Operation, run: OperationFunction, argument: str) -> None:
+    def _run(self, operation: Operation, argument: str) -> None:
         self.shown_operation = operation
         self.argument = argument
         self.checks = []
-        self.texts = []
+        self.output = []
         self._draw()
-
-        def work(session: Cluster, cancel: Cancel) -> Report | str:
-            report = partial(self.report_progress, cancel)
-            return run(OperationRun(session, cancel, argument, report, report))
-
         self._stopped = False
         self.run_task(
             "operation",
-            work,
+            partial(run_operation, self, operation, argument, self.view.size.width),
             self._finished,
             label=operation.name,
             on_error=self._failed,
             on_progress=self._add_progress,
-            cleans_up=operation.propose is not None,
+            cleans_up=operation.changes,
         )
         self.count_text = ""
         self.taken_at = 0.0
@@ -248,44 +231,45 @@ class OperationsScreen(TableScreen[Operation]):
         self._stopped |= running is not None and running.stopping
         super().tasks_changed()
 
-    def _add_progress(self, progress: list[Finding] | str) -> None:
-        if isinstance(progress, str):
-            self.texts.append(progress)
-        else:
+    def _add_progress(self, progress: OperationProgress) -> None:
+        if isinstance(progress, Output):
+            self.output += progress.lines
+        elif isinstance(progress, list):
             self.checks += progress
+        elif not self._stopped:
+            self._confirm(progress)
         self._draw()
 
-    def _finished(self, outcome: Report | str) -> None:
-        if isinstance(outcome, str):
-            self.texts.append(outcome)
-        else:
-            self.checks = list(outcome.checks)
-            self.texts.insert(0, tr("{name}: {text}", name=tr(outcome.title), text=tr(outcome.summary)))
+    def _finished(self, result: Result) -> None:
+        status = tr("done") if result.ok else tr("incomplete")
+        if isinstance(result, ReportResult):
+            self.checks = list(result.checks)
+            self.output.insert(0, report_heading(result))
+            status = (
+                tr("state unknown") if result.ok is None else tr("{count} checks", count=len(self.checks))
+            )
         self._draw()
         if self._stopped:
             self.notices.warn(tr("Stopped."))
-        status = tr("stopped") if self._stopped else tr("done")
-        self.mark_loaded(tr("{count} checks", count=len(self.checks)) if self.checks else status)
+        self.mark_loaded(tr("stopped") if self._stopped else status)
 
     def _failed(self, error: KoError) -> None:
-        if isinstance(error, ExecCancelledError):
-            self.texts.append(tr("Stopped: {reason}", reason=error.what))
-            self._draw()
+        if isinstance(error, ExecCancelledError | NotConfirmed):
+            self.output += verbatim_lines(tr("Stopped: {reason}", reason=error.what), "strong")
             self.notices.warn(tr("Stopped."))
             self.mark_loaded(tr("stopped"))
-            return
-        self.texts.append(str(error))
+        else:
+            self.output += verbatim_lines(str(error), "strong")
+            self.mark_loaded(tr("failed"))
+            self.notices.show_error(error)
         self._draw()
-        self.mark_loaded(tr("failed"))
-        self.notices.show_error(error)
 
     def _draw(self) -> None:
         view = self.view
         at_end = view.cursor >= view.line_count() - 1
-        lines: list[Line] = [
-            [(visible(tr(row)), "strong")] for text in self.texts for row in text.split("\n")
-        ]
-        lines += report_lines(self.checks, view.size.width, show_passed=self.shows_passed, keys=True)
+        lines = self.output + report_lines(
+            self.checks, view.size.width, show_passed=self.shows_passed, keys=True
+        )
         view.show_lines(lines or [[(tr("Working") + glyphs().ellipsis, "dim")]], stay=True, fold=True)
         if at_end and not self.checks:  # follow the steps, unless the user has scrolled back
             view.lines_changed(cursor=view.line_count() - 1)

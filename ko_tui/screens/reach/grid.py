@@ -7,20 +7,17 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, cast
 
+from msgspec.structs import replace
 from textual.widget import Widget
 
 from ko_tui.backend.commands.query import to_json
-from ko_tui.backend.model.names.selection import endpoint_filter, pod_filter
-from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.paths.reach.grid import (
     GROUPINGS,
     GridColumn,
     GridTarget,
     Grouping,
-    grid_targets,
     group_names,
-    reach_grid,
-    summarize_grid,
 )
 from ko_tui.i18n import N_, tr
 from ko_tui.render.grid import (
@@ -32,11 +29,11 @@ from ko_tui.render.grid import (
     grid_lines,
 )
 from ko_tui.render.lines import Line, plain, text_lines
-from ko_tui.render.reach import with_left_out
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import GivenWords, read_words
 from ko_tui.screens.jumps import open_trace
 from ko_tui.screens.reach.sources import ReachScreen, request_from
+from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.table import BORDER_LINES, filter_command
 from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.escaping import json_text
@@ -60,6 +57,7 @@ TITLES: dict[str, str] = {
 }
 _ALWAYS_SHOWN = 50  # Services that appear one by one; later ones appear in batches, since showing takes time
 _SHOW_SECONDS = 1.0
+_UNFINISHED = ReachResult(ok=None)
 
 
 class ReasonsView(TextView, can_focus=False):
@@ -96,7 +94,7 @@ class GridScreen(BaseScreen):
         self.sources = self.given.value("--from")
         self.columns: list[GridColumn] = []
         self.grouping = cast("Grouping", self.given.value("--by") or ("pod" if self.sources else "namespace"))
-        self._node_limit: NodeLimit | None = None
+        self._result = _UNFINISHED
         self._service_count = 0
         self._groups: Sequence[str] = ()  # of sources
         self._services_are_rows = True
@@ -120,24 +118,22 @@ class GridScreen(BaseScreen):
 
     def load(self, *, fresh: bool = False) -> None:
         self.columns = []
+        self._result = _UNFINISHED
         self.taken_at = 0.0
         super().load(fresh=fresh)
 
-    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> None:
-        # As on the command line, -n is the namespace of the sources if --from is given, else of the Services.
-        namespace = self.given.value("-n")
-        is_source = pod_filter(session, self.sources, namespace if self.sources else "")
-        is_target = endpoint_filter(self.given.value("--to"), "" if self.sources else namespace)
-        targets = grid_targets(session, is_target=is_target, cancel=cancel)
-        self.report_progress(cancel, targets)
-        self._node_limit = nodes = NodeLimit(session)
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> ReachResult:
+        query = ReachQuery(
+            sources=self.sources,
+            to=self.given.value("--to"),
+            all_nodes="--all-nodes" in self.given.options,
+            namespace=self.given.value("-n"),
+        )
         with short_switch_interval():
-            for column in reach_grid(session, targets, is_source=is_source, cancel=cancel, nodes=nodes):
-                self.report_progress(cancel, column)
+            return run_query(self, query, session, cancel)
 
-    def show_result(self, result: None) -> None:
-        if not self._service_count:
-            self.grid.empty = tr("No Service matches.")
+    def show_result(self, result: ReachResult) -> None:
+        self._result = result
         self._show()
 
     def show_progress(self, progress: GridColumn | list[GridTarget]) -> None:
@@ -176,7 +172,7 @@ class GridScreen(BaseScreen):
         self.query_one("#grid-panel").styles.max_height = rows + self.grid.header_rows + BORDER_LINES
         count = tr("{done:,} of {count:,} Services", done=len(self.columns), count=self._service_count)
         # Another grouping is not a new result.
-        self.mark_loaded(with_left_out(count, self._node_limit), self.taken_at or None)
+        self.mark_loaded(count, self.taken_at or None)
         self.show_details()
 
     async def action_back(self) -> None:
@@ -223,7 +219,7 @@ class GridScreen(BaseScreen):
             return
         service, group = cell
         if len(results) > 1:
-            self.app.push_screen(ReachScreen(service.target.request, results, group))
+            self.app.push_screen(ReachScreen(service.target.request, results, group, caveats=self.caveats))
         else:
             open_trace(self, request_from(results[0], service.target.request))
 
@@ -246,7 +242,8 @@ class GridScreen(BaseScreen):
         return "\n".join(plain(line).rstrip() for line in grid_lines(self.columns, self.grouping, 160)) + "\n"
 
     def raw_text(self) -> tuple[str, str]:
-        return json_text(to_json(summarize_grid(self.columns, self.grouping)), indent=2), "plain"
+        result = replace(self._result, columns=self.columns, grouping=self.grouping)
+        return json_text(to_json(result), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         options = {**self.given.options, "--by": [self.grouping]}

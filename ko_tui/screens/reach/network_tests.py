@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 from textual.widget import Widget
 
-from ko_tui.backend.paths.reach.connectivity import watched_results
+from ko_tui.backend.commands.reach.check_query import CheckResult, WatchedCheck
 from ko_tui.backend.paths.reach.failures import path_reason
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
@@ -18,6 +18,7 @@ from ko_tui.render.connectivity import passed_state, paths_summary
 from ko_tui.render.lines import Piece
 from ko_tui.screens.jumps import open_trace
 from ko_tui.screens.links import object_of_endpoint
+from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable
@@ -34,13 +35,12 @@ class TestedPath(Struct, frozen=True):
     """A row: a path of a test that failed or is unknown, or a whole test that has no such path."""
 
     result: ConnectivityResult
+    passed: bool | None
     path: CheckedPath | None = None
 
     @property
     def state(self) -> Piece:
-        if self.path is None:
-            return passed_state(self.result.passed)
-        return passed_state(None if self.path.reach.reached is None else False)
+        return passed_state(self.passed)
 
     @property
     def source(self) -> str:
@@ -88,17 +88,20 @@ class NetworkTestsScreen(TableScreen[TestedPath]):
     def crumbs(self) -> Sequence[str]:
         return (tr("tests of {file}", file=self.ko.settings.network_tests),)
 
-    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[ConnectivityResult]:
-        return watched_results(session, self.ko.settings.network_tests, cancel=cancel)
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> CheckResult:
+        return run_query(self, WatchedCheck(self.ko.settings.network_tests), session, cancel)
 
-    def show_result(self, result: list[ConnectivityResult]) -> None:
-        broken = [TestedPath(test, path) for test in result for path in test.broken]
-        unknown = [TestedPath(test, path) for test in result for path in test.unknown]
-        others = [TestedPath(test) for test in result if not (test.broken or test.unknown)]
-        others.sort(key=lambda row: row.result.passed is True)
+    def show_result(self, result: CheckResult) -> None:
+        tests = result.tests
+        broken = [TestedPath(test, False, path) for test in tests for path in test.broken]
+        unknown = [TestedPath(test, None, path) for test in tests for path in test.unknown]
+        others = [
+            TestedPath(test, result.has_passed(test)) for test in tests if not (test.broken or test.unknown)
+        ]
+        others.sort(key=lambda row: row.passed is True)
         self.table.show([*broken, *unknown, *others])
         self.show_details()
-        self.mark_loaded(paths_summary(result))
+        self.mark_loaded(paths_summary(tests))
 
     def show_details(self) -> None:
         """Show the full reason at the foot, because its column may be too narrow."""

@@ -8,19 +8,16 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec.structs import replace
 from textual.widget import Widget
 
-from ko_tui.backend.access.progress import step
-from ko_tui.backend.model.names.selection import pod_filter
-from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.paths.reach.policy_rows import failed_comparison
-from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.commands.reach.reach_query import ReachQuery
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column, node_column
-from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary, with_left_out
+from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary
 from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.jumps import open_trace
 from ko_tui.screens.links import object_of_endpoint
+from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable
@@ -51,6 +48,7 @@ class ReachScreen(TableScreen[list[Reach]]):
         origin: str = "",
         *,
         given: GivenWords = NO_WORDS,
+        caveats: Sequence[str] = (),
     ) -> None:
         """Trace ``request`` from every source, or show the existing ``results`` of the group ``origin``.
 
@@ -59,10 +57,9 @@ class ReachScreen(TableScreen[list[Reach]]):
         super().__init__()
         self.given = given
         self.request = request
-        self._node_limit: NodeLimit | None = None
         self._results = results
         self._origin = origin
-        self._doubt = ""
+        self.caveats = caveats
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[list[Reach]]] = [
@@ -98,32 +95,26 @@ class ReachScreen(TableScreen[list[Reach]]):
             super().load(fresh=fresh)
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Reach]:
-        is_source = pod_filter(session, self.given.value("--from"), "")
-        self._node_limit = nodes = NodeLimit(session)
-        with step(N_("{done:,} of {count:,} traced")) as counter:
-            results = reach(
-                session,
-                self.request,
-                is_source=is_source,
-                cancel=cancel,
-                on_progress=counter.update,
-                nodes=nodes,
-            )
-        self._doubt = next((finding.title for finding in failed_comparison(session)), "")
-        return results
+        query = ReachQuery(
+            request=self.request,
+            sources=self.given.value("--from"),
+            all_nodes="--all-nodes" in self.given.options,
+            namespace=self.given.value("-n"),
+        )
+        return list(run_query(self, query, session, cancel).sources)
 
     def show_result(self, result: list[Reach]) -> None:
         groups = reach_groups(result)
         lists_all = len(groups) == 1 or "--all" in self.given.options
         self.table.show([[source_reach] for source_reach in result] if lists_all else groups)
         self.show_details()
-        self.mark_loaded(with_left_out(reach_summary(result, brief=True), self._node_limit))
+        self.mark_loaded(reach_summary(result, brief=True))
 
     def show_details(self) -> None:
         """Show the full reason at the foot if the table has no room to wrap it."""
         group = self.table.current
         has_room = self.table.wanted_height(self.size.height) <= self.table.size.height
-        self.notices.show(self._doubt if group is None or has_room else reach_reason(group[0]))
+        self.notices.show("" if group is None or has_room else reach_reason(group[0]))
 
     def object_of(self, row: list[Reach]) -> ObjectLookup:
         """Return the object that stops the packets; for a source that can connect, the source."""
@@ -131,7 +122,7 @@ class ReachScreen(TableScreen[list[Reach]]):
 
     def open_row(self, row: list[Reach]) -> None:
         if len(row) > 1:
-            self.app.push_screen(ReachScreen(self.request, row, _group_label(row)))
+            self.app.push_screen(ReachScreen(self.request, row, _group_label(row), caveats=self.caveats))
         else:
             open_trace(self, request_from(row[0], self.request))
 

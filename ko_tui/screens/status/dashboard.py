@@ -95,13 +95,11 @@ class StatusScreen(OverviewScreen):
 
     def _run_tests(self, session: Cluster, cancel: Cancel) -> Finding:
         # The first paint must not wait for the backend. The same applies to the other imports in functions.
-        from ko_tui.backend.paths.reach.connectivity import watched_results
+        from ko_tui.backend.commands.reach.check_query import WatchedCheck
         from ko_tui.render.status.problems import network_tests_error, network_tests_finding
 
         try:
-            return network_tests_finding(
-                watched_results(session, self.ko.settings.network_tests, cancel=cancel)
-            )
+            return network_tests_finding(WatchedCheck(self.ko.settings.network_tests).run(session, cancel))
         except KoError as error:
             return network_tests_error(error)
 

@@ -62,9 +62,9 @@ class PacketCommands:
         request = self._screen.result.plan.request
 
         def find_repairs(session: Cluster, cancel: Cancel) -> FixResult:
-            from ko_tui.screens.what_if import load_repairs  # large, and most traces do not need it
+            from ko_tui.backend.commands.what_if.fix_query import Fix  # large, and most traces do not need it
 
-            return load_repairs(request, session, cancel)
+            return Fix((), request=request).run(session, cancel)
 
         self._screen.run_task(
             "fix",

@@ -9,10 +9,13 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.trace.command import with_round_trip
+from ko_tui.backend.commands.trace.name_lookup import with_name_lookup
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.trace.plan import preview_plan
 from ko_tui.backend.paths.trace.preview import adapt_plan, can_adapt, trace_by_flows
-from ko_tui.backend.paths.trace.whole import trace_whole_path, with_return_path
+from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.trace.plan import plan_lines, problem_lines, waiting_lines
@@ -141,4 +144,5 @@ def _trace(session: Cluster, plan: TracePlan, cancel: Cancel) -> TraceResult | N
         return trace_by_flows(session, plan)
     result = trace_whole_path(session, session.other, plan, cancel=cancel)
     has_replies = bool(result.explained.endpoints)  # the verdict on a Service includes them
-    return result if has_replies else with_return_path(session, result, cancel=cancel)
+    complete = with_name_lookup if has_replies else with_round_trip
+    return complete(session, result, cancel, Frontend())

@@ -181,6 +181,7 @@ class TraceScreen(VerdictScreen):
         for topic in ("way-back", "why-dropped", "objects", "datapath"):  # they belong to the old result
             self.cancel_task(topic)
         self.result = result
+        self.caveats = ()
         self.counters.current = self.stages.counts = None
         self.trace_view.show(make_rail(result.whole))
         self.show_verdict()

@@ -7,15 +7,12 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
 from textual.widgets import Static
 
-from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.trace.name_lookup import with_name_lookup
+from ko_tui.backend.commands.trace.command import with_openflow, with_round_trip
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.backend.paths.trace.simulator_cache import MAX_AGE, southbound_is_cached
-from ko_tui.backend.paths.trace.whole import with_return_path
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
@@ -23,6 +20,7 @@ from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
 from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.screen_query import TaskFrontend
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible
@@ -74,14 +72,17 @@ class VerdictScreen(BaseScreen):
         result = self.result
 
         def add(checked: TraceResult) -> None:
-            self.result = replace(checked, datapath=self.result.datapath)
+            datapath = self.result.datapath  # it may have arrived meanwhile
+            self.result = with_openflow(checked, datapath) if datapath and not checked.datapath else checked
             if checked.return_path is not None and checked.return_path.why:
                 remember_trace(self, result.plan.request, N_("reply lost"))
             self.show_verdict()
 
         def check(session: Cluster, cancel: Cancel) -> TraceResult:
-            checked = with_return_path(session, result, cancel=cancel)
-            return with_name_lookup(session, checked, cancel, Frontend())
+            frontend = TaskFrontend(self, cancel)
+            checked = with_round_trip(session, result, cancel, frontend)
+            self.report_caveats(cancel, frontend.notes)
+            return checked
 
         self.run_task("way-back", check, add, label=tr("tracing the reply"))
 
@@ -105,7 +106,7 @@ class VerdictScreen(BaseScreen):
             return
 
         def add(datapath: DatapathTrace) -> None:
-            self.result = replace(self.result, datapath=datapath)
+            self.result = with_openflow(self.result, datapath)
             self.show_verdict()
             then(datapath)
 

@@ -113,7 +113,7 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
     found = Counting(session)
     session.close()
     monkeypatch.setattr(
-        "ko_tui.screens.drops.counters.read_drop_counters",
+        "ko_tui.backend.commands.drops.query.read_drop_counters",
         lambda _, before, cancel, most=None: found(before, cancel=cancel),
     )
     monkeypatch.setattr(Cluster, "live", True)

@@ -64,7 +64,7 @@ async def test_s_saves_the_repair_at_the_cursor(
 
     names = ["a", "b" * 90]  # the second heading is folded
     monkeypatch.setattr(
-        "ko_tui.screens.what_if.find_repairs",
+        "ko_tui.backend.commands.what_if.fix_query.find_repairs",
         lambda _cluster, _copy, request: FixResult(
             request, False, "", "", repairs=[*map(repair, names)], ok=True
         ),

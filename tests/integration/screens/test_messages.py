@@ -7,6 +7,7 @@ from datetime import datetime
 import pytest
 
 from ko_tui.backend.access.source import ApiUnavailableError
+from ko_tui.backend.model.crashes import run_check
 from ko_tui.config import Settings
 from ko_tui.screens.tasks import CheckCrashed
 from ko_tui.screens.trace.result import TraceScreen
@@ -43,8 +44,12 @@ async def test_a_crashed_check_is_reported_with_the_path_of_its_report(
         )
         with recording_crashes():
             await driven.command("map")
+            await driven.sees("ovn-default", "state unknown", crash_log_path().name)
+            assert not driven.heard(CheckCrashed), "the banner has it"
+            await driven.press("2")
+            driven.app.screen.run_task("other", lambda *_: run_check(int, "x"), id, label="checking")
             await driven.until(lambda: driven.heard(CheckCrashed))
-            await driven.sees("ovn-default", crash_log_path().name)
+            await driven.sees(crash_log_path().name)
 
 
 async def test_an_error_goes_with_the_next_screen(running: Running) -> None:

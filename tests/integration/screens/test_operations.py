@@ -14,7 +14,7 @@ from tests.support.saved import open_model
 
 
 @pytest.mark.sample(every=3)
-@pytest.mark.parametrize("name", [o.name for o in OPERATIONS if o.propose])
+@pytest.mark.parametrize("name", [o.name for o in OPERATIONS if o.changes])
 @drives("go.operations")
 async def test_what_changes_the_cluster_is_refused_with_the_reason(running: Running, name: str) -> None:
     async with running(open_session=open_model, settings=STARTS, settle=False) as driven:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.screens.reach import grid
+from ko_tui.backend.commands.reach import reach_query
 from ko_tui.screens.reach.sources import ReachScreen
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.result import TraceScreen
@@ -53,9 +53,9 @@ async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> 
 
 @drives("go.reach", "grid.by", "grid.filter", "cells.left", "cells.right", "list.choose")
 async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    every = grid.grid_targets
+    every = reach_query.grid_targets
     monkeypatch.setattr(
-        grid,
+        reach_query,
         "grid_targets",
         lambda session, **_: every(session, is_target=lambda end: end.name in ("empty", "hairpin")),
     )

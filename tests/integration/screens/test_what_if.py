@@ -25,8 +25,10 @@ async def test_the_effects_of_a_file_open_as_text(
         assert delete
         tried.extend(map(str, manifests))
 
-    monkeypatch.setattr("ko_tui.screens.what_if.prepare_change", applying)
-    monkeypatch.setattr("ko_tui.screens.what_if.try_change", lambda *_: NetworkComparison())
+    monkeypatch.setattr("ko_tui.backend.commands.what_if.what_if_query.prepare_change", applying)
+    monkeypatch.setattr(
+        "ko_tui.backend.commands.what_if.what_if_query.try_change", lambda *_: NetworkComparison()
+    )
     file = tmp_path / "policy.yaml"
     file.write_text("{kind: NetworkPolicy, metadata: {name: web}}")
     async with running((80, 24), open_session=open_model) as driven:
@@ -44,7 +46,7 @@ async def test_a_trace_opens_its_repairs(running: Running, monkeypatch: pytest.M
     def find_repairs(_cluster: object, _copy: object, request: TraceRequest) -> object:
         return FixResult(request, False, "", f"asked for {request.destination}", ok=False)
 
-    monkeypatch.setattr("ko_tui.screens.what_if.find_repairs", find_repairs)
+    monkeypatch.setattr("ko_tui.backend.commands.what_if.fix_query.find_repairs", find_repairs)
     async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")
         await driven.press("full_stop")

@@ -78,7 +78,7 @@ async def test_a_backup_of_the_real_database(
         await driven.sees("file:")
         await driven.paste(str(tmp_path / "nb.db"))
         await driven.press("enter")
-        await driven.sees("verified; sha256")
+        await driven.sees("verified", "sha256")
         assert (tmp_path / "nb.db").read_bytes().startswith(b"OVSDB ")
 
 
@@ -143,7 +143,7 @@ async def test_what_was_typed_is_done(running: Running) -> None:
             await driven.until(lambda: isinstance(driven.app.screen, TypedConfirmation))
             await driven.paste(follower)
             await driven.press("enter")
-            await driven.sees(": leader")
+            await driven.sees("done · ")
             assert re.search(  # the other follower may not have heard of it yet
                 rf"Server {follower} was removed; OVN_Northbound has 2 servers|removal of server {follower} has begun",
                 driven.text(),

@@ -11,7 +11,6 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.replicas.replica import Replica
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
@@ -20,10 +19,11 @@ from ko_tui.backend.commands.inventory.pods import Pods
 from ko_tui.backend.commands.inventory.whois import Whois
 from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.query import Query, Result
-from ko_tui.backend.commands.reach.check_query import Check
+from ko_tui.backend.commands.reach.check_query import Check, WatchedCheck
 from ko_tui.backend.commands.reach.reach_query import ReachQuery
 from ko_tui.backend.commands.snapshot.save import _Saver
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.what_if.repairs import FixResult
 from ko_tui.backend.model import checks
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Severity
@@ -31,16 +31,19 @@ from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.paths.reach import baseline, reachability
-from ko_tui.backend.paths.reach.connectivity import watched_results
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.grid import cell_piece
+from ko_tui.render.lines import plain
+from ko_tui.render.repairs import repair_lines
 from ko_tui.render.status.problems import network_tests_finding
 from tests.support.changed_model import changed_model
+from tests.support.saved import DOUBT, put_in_doubt
 
 TO_SERVER = "[[test]]\nto = 'default/server icmp'\nallow = 'default/client'\n"
 TO_WEB = "[[test]]\nto = 'default/web-0 icmp'\nallow = 'default/client'\n"
 TO_SERVICE = "[[test]]\nto = 'svc/default/web:80'\nallow = 'default/client'\n"
-DOUBT = "OVN_Southbound has lost quorum."
 
 
 @pytest.fixture
@@ -106,12 +109,8 @@ def test_the_dashboard_counts_the_nodes_that_were_left_out(
 ) -> None:
     file = tmp_path / "network.toml"
     file.write_text(text)
-    finding = network_tests_finding(watched_results(model, str(file)))
+    finding = network_tests_finding(WatchedCheck(str(file)).run(model))
     assert finding.severity is severity and finding.title.endswith("nodes not queried")
-
-
-def put_in_doubt(model: Cluster) -> None:
-    model.cache.put(("replica", "sb"), Replica(model.database("sb"), doubt=DOUBT))
 
 
 @pytest.mark.usefixtures("queried")
@@ -240,3 +239,18 @@ def test_cancelled_pods_are_not_called_unreadable(model: Cluster, monkeypatch: p
 def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:
     session = changed_model(("nb", "Logical_Switch_Port", "client.default", {"addresses": ["set", 1]}))
     assert port_bindings(session).ports["client.default"].addresses
+
+
+def test_the_dashboard_loses_its_tick_when_the_copy_becomes_stale(model: Cluster, tmp_path: Path) -> None:
+    file = tmp_path / "network.toml"
+    file.write_text(TO_SERVER)
+    query = WatchedCheck(str(file))
+    assert network_tests_finding(query.run(model)).severity is Severity.OK
+    put_in_doubt(model)
+    finding = network_tests_finding(query.run(model))
+    assert (finding.severity, finding.evidence) == (Severity.UNKNOWN, DOUBT)
+
+
+def test_fix_has_no_tick_if_its_result_is_unknown() -> None:
+    result = FixResult(TraceRequest("default/client", "default/server"), True, "", "", ok=None)
+    assert plain(repair_lines(result, str)[0]).startswith(glyphs().unknown)

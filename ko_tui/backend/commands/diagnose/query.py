@@ -28,6 +28,7 @@ class Diagnose(Query[ReportResult], frozen=True):
     target: Annotated[str, argument("a node, a subnet, or tcp-IP-PORT,udp-IP-PORT")] = ""
     no_probes: Annotated[bool, option("send no packets")] = False
     all: Annotated[bool, option("also list passed checks")] = False
+    read_only: bool = False  # neither create nor remove objects, even with --allow-write
 
     def validate(self, options: SessionOptions) -> None:
         if self.scope != "all" and not self.target:
@@ -39,11 +40,12 @@ class Diagnose(Query[ReportResult], frozen=True):
             validate_targets(self.target)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
-        offer_cleanup(cluster, frontend)
-        may_create = cluster.options.mode == "allow-write" and cluster.live
+        if not self.read_only:
+            offer_cleanup(cluster, frontend)
+        may_create = cluster.options.mode == "allow-write" and cluster.live and not self.read_only
         if may_create and not self.no_probes and self.scope != "IPPorts":
             return report_result(self._run_with_objects(cluster, cancel, frontend))
-        with frontend.interruptible(tr("stopping; results so far:")), counting_checks() as on_checks:
+        with frontend.interruptible(tr("stopping; results so far:")), counting_checks(frontend) as on_checks:
             report = diagnose(
                 cluster,
                 self.scope,
@@ -58,4 +60,6 @@ class Diagnose(Query[ReportResult], frozen=True):
         plan = plan_probe(cluster, self.scope, self.target)
         frontend.confirm(plan.effect, target=plan.target)
         with frontend.interruptible(tr("stopping; removing the created objects")):
-            return diagnose_with_probes(cluster, plan, on_text=frontend.note, cancel=cancel)
+            return diagnose_with_probes(
+                cluster, plan, on_checks=frontend.preview, on_text=frontend.note, cancel=cancel
+            )

@@ -86,6 +86,8 @@ class Drops(Query[DropsResult | Result], frozen=True):
     packets: Annotated[bool, option("list each dropped packet (OVN 22.12 or later, --allow-write)")] = False
     node: Annotated[tuple[str, ...], option("read only this node; may be repeated", metavar="NODE")] = ()
     all_nodes: Annotated[bool, option("read every node each time")] = False
+    previous: DropReport | None = None  # the reading from which rates are measured
+    max_nodes: int = MAX_NODES
 
     @property
     def streams(self) -> bool:
@@ -118,7 +120,7 @@ class Drops(Query[DropsResult | Result], frozen=True):
         if self.packets:
             return self._list_packets(cluster, cancel, frontend)
         with frontend.interruptible(tr("stopping")):
-            report = self._read(cluster, None, cancel)
+            report = self._read(cluster, self.previous, cancel)
             if self.duration:
                 cancel.wait(report.taken_at + parse_duration(self.duration) - now())
                 # Also after Ctrl-C, which only ends the wait.
@@ -128,7 +130,7 @@ class Drops(Query[DropsResult | Result], frozen=True):
         return DropsResult.of(report)
 
     def _read(self, cluster: Cluster, previous: DropReport | None, cancel: Cancel) -> DropReport:
-        most = None if self.all_nodes else MAX_NODES
+        most = None if self.all_nodes else self.max_nodes
         return read_drop_counters(cluster, previous, only=self.node, most=most, cancel=cancel)
 
     def _refresh(

@@ -19,16 +19,15 @@ from ko_tui.backend.commands.history.connection_history import (
 )
 from ko_tui.backend.commands.history.effect import change_effect
 from ko_tui.backend.commands.query import Frontend, Query, Result, argument, connection_argument, option
-from ko_tui.backend.commands.trace.ping_note import note_ping
-from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.commands.trace.workloads import read_connection
 from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
 from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.names.lookup import NotTraceableError, find_destination, find_endpoint
+from ko_tui.backend.model.names.lookup import NotTraceableError, find_endpoint
 from ko_tui.backend.model.names.syntax import from_dns_name, parse_resource
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
-from ko_tui.backend.paths.trace.request import parse_words
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
 from ko_tui.util.escaping import utc_time
@@ -63,33 +62,6 @@ class ChangesResult(Result, frozen=True):
 
     not_in_json: ClassVar = ("change_set", "log", "now")
 
-    @classmethod
-    def of(
-        cls,
-        changes: ChangeSet,
-        log: DatabaseLog,
-        now: float,
-        effects: Sequence[NetworkComparison | None] | None = None,
-    ) -> ChangesResult:
-        """Return the result for these changes. ``effects`` has one entry for each of them, if it is given."""
-        entries = (
-            map(_change_entry, changes.listed)
-            if effects is None
-            else map(_change_entry, changes.listed, effects)
-        )
-        return cls(
-            since=utc_time(log.history.since),
-            pod=log.pod,
-            pods_created=changes.pods_added,
-            pods_deleted=changes.pods_removed,
-            changes=list(entries),
-            change_set=changes,
-            log=log,
-            now=now,
-            ok=not changes.listed,
-            findings=[*_change_findings(changes), *_log_findings(log)],
-        )
-
 
 class Changes(Query[ChangesResult], frozen=True):
     """List the changes to the network by Kubernetes object, newest first. Manual changes are shown with their
@@ -113,22 +85,36 @@ class Changes(Query[ChangesResult], frozen=True):
         bool,
         option("also show which connections each change broke or allowed; takes a few seconds per change"),
     ] = False
+    namespace: str | None = None  # in place of -n
 
     cluster_options = ("--namespace", "--large")
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ChangesResult:
+        namespace = cluster.options.namespace if self.namespace is None else self.namespace
         with frontend.interruptible(tr("stopping")):
             changes, log = changes_since(cluster, self.since, self.object, everything=self.all, cancel=cancel)
-            changes = replace(changes, listed=in_namespace(changes.listed, cluster.options.namespace))
+            changes = replace(changes, listed=in_namespace(changes.listed, namespace))
             if self.object and not changes.listed:
                 _check_name(cluster, self.object, frontend)
-            effects = None
             if self.effects:
-                effects = [
-                    change_effect(cluster, change, cancel=cancel)
+                entries = [
+                    _change_entry(change, change_effect(cluster, change, cancel=cancel))
                     for change in counted(changes.listed, N_("Change {done:,} of {count:,}"))
                 ]
-        return ChangesResult.of(changes, log, cluster_now(cluster), effects)
+            else:
+                entries = [_change_entry(change) for change in changes.listed]
+        return ChangesResult(
+            since=utc_time(log.history.since),
+            pod=log.pod,
+            pods_created=changes.pods_added,
+            pods_deleted=changes.pods_removed,
+            changes=entries,
+            change_set=changes,
+            log=log,
+            now=cluster_now(cluster),
+            ok=not changes.listed,
+            findings=[*_change_findings(changes), *_log_findings(log)],
+        )
 
 
 def _check_name(cluster: Cluster, text: str, frontend: Frontend) -> None:
@@ -170,16 +156,12 @@ class When(Query[WhenResult], frozen=True):
 
     words: Annotated[tuple[str, ...], connection_argument()]
     compare: Annotated[bool, option("also compare the traces before and after the last change")] = False
+    request: TraceRequest | None = None  # in place of the words
 
     cluster_options = ("--namespace", "--large")
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhenResult:
-        request = parse_words(self.words, namespace=cluster.default_namespace)
-        request = with_chosen_pods(cluster, request, frontend)
-        if request.any_protocol:
-            note_ping(
-                cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
-            )
+        request = self.request or read_connection(cluster, self.words, frontend)
         with frontend.interruptible(tr("stopping")):
             history = connection_history(cluster, request, cancel=cancel)
         return WhenResult(

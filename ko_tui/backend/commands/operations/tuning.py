@@ -63,7 +63,7 @@ class Tuning(Query[ReportResult], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
         if self.action == "check":
-            return report_result(tuning_check(cluster, cancel=cancel))
+            return report_result(tuning_check(cluster, on_checks=frontend.preview, cancel=cancel))
         commands = module_plan(cluster, self.action, self.system, self.arguments)
         if self.action.startswith("remove"):
             return self._remove(cluster, commands, frontend)

@@ -12,12 +12,12 @@ from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.commands.reach.check_files import format_baseline, junit_xml
-from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.doubts import doubts, doubts_among
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.paths.reach.baseline import make_baseline
-from ko_tui.backend.paths.reach.connectivity import ConnectivityResult, check_connectivity
+from ko_tui.backend.paths.reach.connectivity import ConnectivityResult, check_connectivity, watched_results
 from ko_tui.backend.paths.reach.connectivity_file import parse_tests, read_tests
 from ko_tui.backend.paths.reach.failures import describe_failures
 from ko_tui.i18n import N_, tr
@@ -28,6 +28,10 @@ class CheckResult(Result, frozen=True):
     """The result of each test, and a finding for each that did not pass. With ``--write`` there are no tests."""
 
     tests: Sequence[ConnectivityResult] = ()
+
+    def has_passed(self, test: ConnectivityResult) -> bool | None:
+        """Return whether one of the tests has passed; None also if the whole result is in doubt."""
+        return None if test.passed and doubts_among(self.findings) else test.passed
 
 
 class Check(Query[CheckResult], frozen=True):
@@ -61,12 +65,10 @@ class Check(Query[CheckResult], frozen=True):
             )
         for note in nodes.notes:
             frontend.note(note)
-        findings = [_finding(result) for result in results if not result.passed]
-        unlisted = inventory_findings(cluster.inventory(cancel=cancel))
-        ok = all_ok(result.passed for result in results)
-        checked = CheckResult(
-            results, ok=None if ok and unlisted else ok, findings=[*findings, *unlisted, *nodes.findings]
-        )
+        checked = _check_result(cluster, results, nodes.findings, cancel)
+        unlisted = doubts_among(checked.findings)
+        for finding in unlisted:
+            frontend.note(finding.title)
         if self.junit:
             unknown = [*unlisted, *doubts(cluster)]
             _save(Path(self.junit), junit_xml(results, unknown, path.stem, time.monotonic() - started))
@@ -87,6 +89,24 @@ class Check(Query[CheckResult], frozen=True):
         _save(path, format_baseline(baseline, path.name))
         frontend.note(tr("wrote {count} tests to {path}", count=len(baseline.tests), path=path))
         return CheckResult(ok=None if baseline.findings else True, findings=baseline.findings)
+
+
+class WatchedCheck(Query[CheckResult], frozen=True):
+    """``test`` for a screen that repeats it: few nodes are queried, and only after a change."""
+
+    file: str
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> CheckResult:
+        return _check_result(cluster, watched_results(cluster, self.file, cancel=cancel), (), cancel)
+
+
+def _check_result(
+    cluster: Cluster, results: Sequence[ConnectivityResult], notes: Sequence[Finding], cancel: Cancel
+) -> CheckResult:
+    findings = [_finding(result) for result in results if not result.passed]
+    unlisted = inventory_findings(cluster.inventory(cancel=cancel))
+    ok = all_ok(result.passed for result in results)
+    return CheckResult(results, ok=None if ok and unlisted else ok, findings=[*findings, *unlisted, *notes])
 
 
 def _finding(result: ConnectivityResult) -> Finding:

@@ -17,6 +17,7 @@ from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, conne
 from ko_tui.backend.commands.trace.ping_note import note_ping
 from ko_tui.backend.commands.trace.workloads import with_chosen_pods
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.names.selection import check_filter, endpoint_filter, pod_filter
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
@@ -80,6 +81,8 @@ class ReachQuery(Query[ReachResult], frozen=True):
         option("rows of the table (default: namespace; with --from: pod)", group=_GRID),
     ] = ""
     csv: Annotated[bool, option("print CSV", group=_GRID)] = False
+    request: TraceRequest | None = None  # in place of the words
+    namespace: str | None = None  # in place of -n
 
     def validate(self, options: SessionOptions) -> None:
         check_filter("--from", self.sources)
@@ -91,13 +94,18 @@ class ReachQuery(Query[ReachResult], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
         nodes = NodeLimit(cluster, None if self.all_nodes else MAX_NODES)
-        trace = self._to_destination if self.words else self._to_services
+        trace = self._to_destination if self.words or self.request else self._to_services
         with frontend.interruptible(tr("stopping; results so far:")):
             result = trace(cluster, nodes, cancel, frontend)
         uncompared = [] if cancel.cancelled else failed_comparison(cluster)
-        for note in (*nodes.notes, *(finding.title for finding in uncompared)):
+        unlisted = inventory_findings(cluster.inventory()) if cluster.live else []
+        for note in (*nodes.notes, *(finding.title for finding in (*uncompared, *unlisted))):
             frontend.note(note)
-        return replace(result, findings=[*result.findings, *nodes.findings, *uncompared])
+        findings = [*result.findings, *nodes.findings, *uncompared, *unlisted]
+        return replace(result, ok=None if result.ok and unlisted else result.ok, findings=findings)
+
+    def _namespace(self, cluster: Cluster) -> str:
+        return cluster.options.namespace if self.namespace is None else self.namespace
 
     def _request(self) -> TraceRequest:
         return check_request(parse_words([EVERY_SOURCE, *self.words]))
@@ -105,14 +113,16 @@ class ReachQuery(Query[ReachResult], frozen=True):
     def _to_destination(
         self, cluster: Cluster, nodes: NodeLimit, cancel: Cancel, frontend: Frontend
     ) -> ReachResult:
-        request = replace(self._request(), namespace=cluster.default_namespace)
+        request = self.request or replace(self._request(), namespace=cluster.default_namespace)
         request = with_chosen_pods(cluster, request, frontend)
         destination = find_destination(cluster, request.destination, request.namespace)
-        if cluster.live:  # the note then reads the copies, and needs no queries of its own
+        if (
+            cluster.live and not cluster.options.is_long_lived
+        ):  # the note then reads the copies, and needs no queries of its own
             cluster.prefetch_database("sb", cancel=cancel)
             cluster.prefetch_database("nb", cancel=cancel)
         note_ping(cluster, request, destination, frontend)
-        namespace = cluster.options.namespace
+        namespace = self._namespace(cluster)
         if namespace not in ("", destination.namespace) and not self.sources:
             frontend.note(
                 tr("-n does not limit the sources. For that, use reach --from '~^{name}/'.", name=namespace)
@@ -129,7 +139,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
             )
         # Sources that do not apply decide only if there are no others.
         answers = _verdicts(results) or [result.reached for result in results]
-        if not results or len(results) < total or (cluster.live and not cluster.inventory().complete):
+        if not results or len(results) < total:
             answers.append(None)
         return ReachResult(sources=results, ok=all_ok(answers), findings=list(_findings(results)))
 
@@ -137,13 +147,17 @@ class ReachQuery(Query[ReachResult], frozen=True):
         self, cluster: Cluster, nodes: NodeLimit, cancel: Cancel, frontend: Frontend
     ) -> ReachResult:
         # -n limits the sources if --from is given, and otherwise the Services.
-        namespace = cluster.options.namespace
+        namespace = self._namespace(cluster)
         is_source = pod_filter(cluster, self.sources, namespace if self.sources else "", self.selector)
         is_target = endpoint_filter(self.to, "" if self.sources else namespace)
         targets = grid_targets(cluster, is_target=is_target, cancel=cancel)
         if not targets:
             raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))
-        columns = list(reach_grid(cluster, targets, is_source=is_source, cancel=cancel, nodes=nodes))
+        frontend.preview(targets)
+        columns = []
+        for column in reach_grid(cluster, targets, is_source=is_source, cancel=cancel, nodes=nodes):
+            columns.append(column)
+            frontend.preview(column)
         if len(columns) < len(targets):
             frontend.note(
                 tr("stopped after {count:,} of {total:,} Services.", count=len(columns), total=len(targets))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 import time
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -38,6 +39,9 @@ from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
 
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+
 
 def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
     """Plan and trace the packet of a query, with all that its options add."""
@@ -68,9 +72,13 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         return _compare(cluster, result, query.compare, cancel)
     result = _with_options(query, cluster, result, cancel)
     if is_round_trip:
-        result = with_return_path(cluster, result, cancel=cancel)
-        result = with_name_lookup(cluster, result, cancel, frontend)
+        result = with_round_trip(cluster, result, cancel, frontend)
     return _report(query, cluster, result, cancel)
+
+
+def with_round_trip(cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend) -> TraceResult:
+    """Return a trace with its reply, and with the DNS lookup of a host name."""
+    return with_name_lookup(cluster, with_return_path(cluster, result, cancel=cancel), cancel, frontend)
 
 
 def _unsent(error: KoError) -> UnsentReport:
@@ -114,7 +122,9 @@ def _with_options(query: TraceOptions, cluster: Cluster, result: TraceResult, ca
         for part in result.parts:
             _name_objects(cluster_of(cluster, part), part, cancel)
     if query.ovs:
-        result = _with_openflow(cluster_of(cluster, result), result, cancel)
+        from ko_tui.backend.paths.trace.ofproto import trace_datapath  # loads the parsers of OpenFlow
+
+        result = with_openflow(result, trace_datapath(cluster_of(cluster, result), result, cancel=cancel))
     if query.needs_ovn_trace and not result.printed:
         why = result.diagnosis.find({NO_QUORUM}) or result.diagnosis.deciding
         raise ClusterError(why.title, tr("--raw prints the trace in its detailed form."))
@@ -130,11 +140,8 @@ def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel) -> None:
             stage.objects = [objects[stage.stage.uuid]]
 
 
-def _with_openflow(cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceResult:
+def with_openflow(result: TraceResult, datapath: DatapathTrace) -> TraceResult:
     """Return a trace with that of the nodes' OpenFlow. Where they differ, the nodes decide the verdict."""
-    from ko_tui.backend.paths.trace.ofproto import trace_datapath  # only --ovs needs the parsers of OpenFlow
-
-    datapath = trace_datapath(cluster, result, cancel=cancel)
     diagnosis = result.packet_diagnosis
     if datapath.findings:
         last = datapath.passes[-1]

@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.trace.name_lookup import NOT_CHECKED
-from ko_tui.backend.model.names.lookup import owners_of_address
+from ko_tui.backend.commands.trace.ping_note import note_ping
+from ko_tui.backend.model.names.lookup import find_destination, owners_of_address
 from ko_tui.backend.model.names.pod_lookup import workload_pods
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
-from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address
 
 
-def choose_pod(cluster: Cluster, text: str, frontend: Frontend) -> str:
+def choose_pod(cluster: Cluster, text: str, frontend: Frontend, namespace: str = "") -> str:
     """Return the key of one pod of a workload, with a note if it has several; any other name as it is."""
-    pods = workload_pods(cluster, text, cluster.default_namespace)
+    pods = workload_pods(cluster, text, namespace or cluster.default_namespace)
     if not pods:
         return text
     pod = pods[0]
@@ -37,9 +40,20 @@ def with_chosen_pods(
     with reporting_both_names(cluster, request):
         return replace(
             request,
-            source=choose_pod(cluster, request.source, frontend),
-            destination=choose_pod(cluster, request.destination, frontend),
+            source=choose_pod(cluster, request.source, frontend, request.namespace),
+            destination=choose_pod(cluster, request.destination, frontend, request.namespace),
         )
+
+
+def read_connection(cluster: Cluster, words: Sequence[str], frontend: Frontend) -> TraceRequest:
+    """Return the request of a command's words, with notes on the chosen pods and protocol. Raises UsageError."""
+    request = check_request(parse_words(words, namespace=cluster.default_namespace))
+    request = with_chosen_pods(cluster, request, frontend)
+    if request.any_protocol:
+        note_ping(
+            cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
+        )
+    return request
 
 
 def _note_other_vpcs(cluster: Cluster, request: TraceRequest, frontend: Frontend) -> None:

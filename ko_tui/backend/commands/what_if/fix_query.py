@@ -10,12 +10,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Need, Query, connection_argument, option
-from ko_tui.backend.commands.trace.ping_note import note_ping
-from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.commands.trace.workloads import read_connection
 from ko_tui.backend.commands.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.commands.what_if.repairs import FixResult, find_repairs
-from ko_tui.backend.model.names.lookup import find_destination
-from ko_tui.backend.paths.trace.request import check_request, parse_words
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 
@@ -41,17 +39,14 @@ class Fix(Query[FixResult], frozen=True):
             "run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write"
         ),
     ] = False
+    request: TraceRequest | None = None  # in place of the words
 
     def needs(self) -> Iterator[Need]:
         if self.pod:
             yield pod_need()
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> FixResult:
-        request = check_request(parse_words(self.words, namespace=cluster.default_namespace))
-        request = with_chosen_pods(cluster, request, frontend)
-        note_ping(
-            cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
-        )
+        request = self.request or read_connection(cluster, self.words, frontend)
         with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
             result = find_repairs(cluster, copy, request)
         if not self.manifest or self.json:

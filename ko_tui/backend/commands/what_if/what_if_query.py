@@ -95,6 +95,7 @@ class WhatIf(Query[WhatIfResult], frozen=True):
             "run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write"
         ),
     ] = False
+    namespace: str | None = None  # in place of -n
 
     @classmethod
     def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:
@@ -155,7 +156,7 @@ class WhatIf(Query[WhatIfResult], frozen=True):
         if self.nbctl:
             return partial(copy.nbctl, self._nbctl_args())
         name = tr("Standard input") if self.file == "-" else self.file or "manifests"
-        manifests = read_manifests(text, name, cluster.default_namespace)
+        manifests = read_manifests(text, name, self.namespace or cluster.default_namespace)
         return prepare_change(cluster, copy, manifests, delete=self.delete)
 
 

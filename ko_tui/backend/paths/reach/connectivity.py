@@ -18,6 +18,7 @@ from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel, NotFoundError
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.names.lookup import find_destination, service_ports
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
@@ -408,14 +409,14 @@ class WatchedTests:
 
     @background_work()
     def results(self, cluster: Cluster, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
-        """Return the results. Paths are simulated again only if the file, the flows or the pods have changed.
+        """Return the results. Paths are simulated again only if the file, flows, pods or doubts have changed.
 
         On a cluster that changes constantly, this uses at most a quarter of a CPU. No ARP request is sent. Raises
         InvalidTestsError, and ClusterError kinds if the cluster cannot be read.
         """
         tests = read_tests(self._path)
         endpoints = cluster.inventory(cancel=cancel).endpoints
-        network = (endpoints, weakref.ref(load_simulator(cluster, cancel=cancel).value))
+        network = (endpoints, weakref.ref(load_simulator(cluster, cancel=cancel).value), doubts(cluster))
         is_due = network != self._checked_network and time.monotonic() >= self._pause_until
         if tests == self._checked_tests and not is_due:
             return self._results

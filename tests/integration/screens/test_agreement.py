@@ -1,0 +1,105 @@
+"""A screen gives the answer of its command, with the same doubts and notes."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import NETWORK_POLICIES, NODES, ForbiddenError, Resource, UnknownNameError
+from ko_tui.backend.commands.reach.check_query import Check
+from ko_tui.backend.commands.trace.name_lookup import NOT_CHECKED
+from ko_tui.config import Settings
+from tests.integration.screens.conftest import Driven, Running, open_demo
+from tests.support.saved import DOUBT, open_model, put_in_doubt, uncached
+
+REFUSAL = "The list is forbidden."
+
+
+def with_tests(folder: Path) -> Settings:
+    file = folder / "network.toml"
+    file.write_text("[[test]]\nto = 'default/server icmp'\nallow = 'default/client'\n")
+    return Settings(start="what-if", network_tests=str(file))
+
+
+def refusing(resource: Resource, monkeypatch: pytest.MonkeyPatch) -> Cluster:
+    """Return the saved cluster, in which one kind may not be listed."""
+    cluster = open_model()
+    read = uncached(cluster).list
+
+    def refuse(kind: Resource, **options: Any) -> Any:
+        if kind == resource:
+            raise ForbiddenError(REFUSAL)
+        return read(kind, **options)
+
+    monkeypatch.setattr(uncached(cluster), "list", refuse)
+    return cluster
+
+
+async def result_of(driven: Driven, line: str) -> str:
+    """Return the screen that a line opens, once it has its result."""
+    before = driven.app.screen
+    driven.app.call_later(before.run_line, line)
+    await driven.until(lambda: driven.app.screen is not before and driven.app.screen.taken_at, line)
+    await driven.settled()
+    return driven.text()
+
+
+async def test_a_stale_database_shows_on_each_screen(running: Running, tmp_path: Path) -> None:
+    cluster = open_model()
+    async with running(open_session=lambda: cluster, settings=with_tests(tmp_path), settle=False) as driven:
+        assert "✔ ok" in await result_of(driven, "test")
+        put_in_doubt(cluster)
+        for line in ("test", "reach default/server icmp --from client", "changes", "drops"):
+            assert "✔" not in await result_of(driven, line), line
+            assert DOUBT in driven.app.screen.caveats, line
+        for line in ("reach --from client --to hairpin", "map"):
+            await result_of(driven, line)
+            await driven.sees(DOUBT)
+            assert json.loads(driven.app.screen.raw_text()[0])["ok"] is None, line
+        assert driven.app.screen.count_text == "state unknown"
+        await driven.traced("default/client default/server tcp 80")
+        assert "✔" not in driven.text().splitlines()[2]
+        await result_of(driven, "when")
+        assert "unknown" in driven.app.screen.count_text
+        await result_of(driven, "diagnose IPPorts tcp-127.0.0.1-80")
+        await driven.sees(DOUBT)
+
+
+async def test_tests_do_not_pass_without_all_endpoints(
+    running: Running, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = refusing(NODES, monkeypatch)
+    settings = with_tests(tmp_path)
+    assert Check(settings.network_tests).run(cluster).ok is None
+    async with running(open_session=lambda: cluster, settings=settings, settle=False) as driven:
+        assert "✔" not in await result_of(driven, "test")
+        assert driven.app.screen.caveats
+
+
+async def test_refused_policies_are_not_reported_as_absent(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = refusing(NETWORK_POLICIES, monkeypatch)
+    async with running(
+        open_session=lambda: cluster, settings=Settings(start="what-if"), settle=False
+    ) as driven:
+        assert "has none" not in await result_of(driven, "netpol")
+        await driven.sees(REFUSAL)
+
+
+async def test_screens_have_the_notes_and_errors_of_their_commands(running: Running) -> None:
+    async with running(open_session=open_demo, settings=Settings(start="what-if"), settle=False) as driven:
+        await result_of(driven, "reach sts/web --from client")
+        await driven.sees("using default/web-0", "this is a ping")
+        await driven.command("changes svc/default/wbe")
+        await driven.until(lambda: isinstance(driven.app.screen.error_banner.error, UnknownNameError))
+
+
+async def test_the_trace_screen_has_the_dns_lookup(running: Running) -> None:
+    async with running(open_session=open_demo, settings=Settings(start="what-if"), settle=False) as driven:
+        screen = await driven.traced("node/kube-ovn-worker http://web.default.svc.cluster.local")
+        await driven.until(lambda: NOT_CHECKED in screen.caveats)
