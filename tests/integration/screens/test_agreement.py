@@ -55,7 +55,7 @@ async def test_a_stale_database_shows_on_each_screen(running: Running, tmp_path:
         put_in_doubt(cluster)
         for line in ("test", "reach default/server icmp --from client", "changes", "drops"):
             assert "✔" not in await result_of(driven, line), line
-            assert DOUBT in driven.app.screen.caveats, line
+            assert DOUBT in driven.app.screen.caveats[0], line
         for line in ("reach --from client --to hairpin", "map"):
             await result_of(driven, line)
             await driven.sees(DOUBT)
@@ -101,5 +101,8 @@ async def test_screens_have_the_notes_and_errors_of_their_commands(running: Runn
 
 async def test_the_trace_screen_has_the_dns_lookup(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="what-if"), settle=False) as driven:
-        screen = await driven.traced("node/kube-ovn-worker http://web.default.svc.cluster.local")
+        await result_of(driven, "trace from default/web-0")
+        driven.app.screen.field("destination").value = "http://10-16-0-11.default.pod.cluster.local"
+        await driven.sees("cannot reach DNS")
+        screen = await driven.traced("node/kube-ovn-worker http://10-16-0-11.default.pod.cluster.local")
         await driven.until(lambda: NOT_CHECKED in screen.caveats)

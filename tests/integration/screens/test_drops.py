@@ -114,7 +114,7 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
     session.close()
     monkeypatch.setattr(
         "ko_tui.backend.commands.drops.query.read_drop_counters",
-        lambda _, before, cancel, most=None: found(before, cancel=cancel),
+        lambda _, before, cancel, **_limits: found(before, cancel=cancel),
     )
     monkeypatch.setattr(Cluster, "live", True)
     monkeypatch.setattr("ko_tui.screens.drops.counters.FIRST_SECONDS", 0.01)
@@ -193,3 +193,13 @@ async def test_the_newest_packets_stay_in_sight(running: Running, monkeypatch: p
         await arrive(*range(100, 130))  # the packet whose details are open stays the current one
         await driven.sees("130 packets, 7 lost")
         assert screen.table.current == dropped(99)
+
+
+async def test_nodes_that_were_not_read_do_not_count_as_no_drops(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    report = DropReport(1.0, nodes=1, failed={"kube-ovn-worker": "Forbidden."})
+    monkeypatch.setattr("ko_tui.backend.commands.drops.query.read_drop_counters", lambda *_, **__: report)
+    async with running(open_session=open_model, settings=Settings(start="drops")) as driven:
+        assert driven.app.screen.count_text == "state unknown"
+        assert "No packets were dropped." not in driven.text()

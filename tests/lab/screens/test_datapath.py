@@ -220,6 +220,7 @@ async def test_where_they_part_is_shown_first(running: Running, running_lab: Run
         finally:
             switch.run("ovs-ofctl", "--strict", "del-flows", "br-int", match)
         await driven.sees("The node's OpenFlow differs from the SB database")
+        assert screen.result.works is False, "as for trace --ovs"
         await driven.press("F")
         await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
         assert driven.app.screen.steps.current[1].fit == "parts"

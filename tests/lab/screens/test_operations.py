@@ -12,6 +12,7 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.operations.temporary.query import CleanupResult
 from ko_tui.screens.confirmation import TypedConfirmation
 from ko_tui.screens.tasks import Progress, TaskResult
 from tests.integration.screens.conftest import Running
@@ -178,6 +179,23 @@ async def test_what_is_stopped_is_listened_to_until_it_has_undone_what_it_made(
             name for kind in ("Pod", "Service") for name in lab_names(running_lab, kind) if "perf" in name
         ]
         assert not left
+
+
+@pytest.mark.lab
+async def test_cleanup_has_the_result_of_its_command_and_a_declined_change_ends(
+    running: Running, running_lab: RunningLab
+) -> None:
+    async with running(open_session=on(running_lab, "allow-write"), settings=STARTS, settle=False) as driven:
+        await driven.until(lambda: driven.app.session_holder.opened)
+        await begin(driven, "cleanup")
+        await driven.until(lambda: any(isinstance(m.value, CleanupResult) for m in driven.heard(TaskResult)))
+        await begin(driven, "reload")
+        await driven.until(lambda: isinstance(driven.app.screen, TypedConfirmation))
+        await driven.press("ctrl+c")
+        await driven.sees("No changes were made.")
+        await begin(driven, "reload")
+        await driven.until(lambda: isinstance(driven.app.screen, TypedConfirmation))
+        assert driven.app.session_holder.stop_tasks(), "a signal also ends the wait"
 
 
 def lab_names(lab: RunningLab, kind: str) -> list[str]:

@@ -92,7 +92,7 @@ class Check(Query[CheckResult], frozen=True):
 
 
 class WatchedCheck(Query[CheckResult], frozen=True):
-    """``test`` for a screen that repeats it: few nodes are queried, and only after a change."""
+    """Run connectivity tests for a screen that repeats them: few nodes are queried, and only after a change."""
 
     file: str
 

@@ -116,9 +116,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
         request = self.request or replace(self._request(), namespace=cluster.default_namespace)
         request = with_chosen_pods(cluster, request, frontend)
         destination = find_destination(cluster, request.destination, request.namespace)
-        if (
-            cluster.live and not cluster.options.is_long_lived
-        ):  # the note then reads the copies, and needs no queries of its own
+        if cluster.live:  # the note then reads the copies, and needs no queries of its own
             cluster.prefetch_database("sb", cancel=cancel)
             cluster.prefetch_database("nb", cancel=cancel)
         note_ping(cluster, request, destination, frontend)
