@@ -34,7 +34,7 @@ def test_every_command_of_a_screen_or_widget_is_listed() -> None:
 
 def test_every_command_is_driven_by_a_test() -> None:
     for path in sorted((ROOT / "tests").glob("[il]*/screens/test_*.py")):
-        importlib.import_module(f"tests.{path.parent.name}.{path.stem}")
+        importlib.import_module(f"tests.{path.parents[1].name}.screens.{path.stem}")
     driven = set(DRIVEN)
     for name, (module, test) in ELSEWHERE.items():
         assert callable(getattr(importlib.import_module(module), test))
