@@ -10,6 +10,8 @@ from ko_tui.backend.network.objects import deletions, events, readiness, referen
 from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
 from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints
 from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests, vpcs
+from ko_tui.backend.network.subnets.refusals import check as refusals
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.i18n import N_
 
 __all__ = [
@@ -24,6 +26,7 @@ __all__ = [
     "manifests",
     "readiness",
     "references",
+    "refusals",
     "vips",
     "vpcs",
 ]
@@ -38,6 +41,7 @@ TOPOLOGY: tuple[type[Subject], ...] = (
 AUDITS: tuple[type[Subject], ...] = (
     ObjectAudit,
     Outlier,
+    PendingPod,
     events.WarnedObject,
     bgp.BgpSpeaker,
     nat.NatGatewayPod,
