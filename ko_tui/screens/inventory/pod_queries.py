@@ -130,7 +130,7 @@ def read_section(section: str, endpoint: Endpoint, session: Cluster) -> Sequence
 
 
 def _network(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
-    checks = pod_network(session, endpoint).checks
+    checks = pod_network(session, endpoint, *endpoint.attached).checks
     return report_lines(checks, UNFOLDED_WIDTH, show_passed=True, in_order=True)
 
 
