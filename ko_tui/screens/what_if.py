@@ -54,6 +54,7 @@ class WhatIfScreen(TextScreen):
         self.topic = "what-if"
         self.taken_at = 0.0
         self.caveats = ()
+        self.error_banner.clear()
         self.view.show_lines([])
         self.load(fresh=True)
 

@@ -142,12 +142,14 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
         assert [(f["key"], f["object"]) for f in findings] == [("unreachable.dns", "default/web-0")]
         for words, exit_code in (
             (("why", "default/client"), 0),
-            (("why", policy.peer.pods[0].key), 3),  # an added pod has no network namespace to look into
             (("trace", policy.peer.pods[0].key, *destination), 0),
             (("trace", "default/client", *destination), 1),
         ):
             done = ko_tui(*words)
             assert done.returncode == exit_code, done.stdout + done.stderr
+        # An added pod has no network namespace to look into.
+        steps = json.loads(ko_tui("why", policy.peer.pods[0].key, "--json").stdout)["findings"]
+        assert [step["severity"] for step in steps if step["key"] == "pod.inside"] == ["skipped"]
 
         # A load balancer that lacks an endpoint, and a route that discards the replies to one pod.
         app = policy.namespace.apps[5]

@@ -214,9 +214,9 @@ async def test_the_status_screen(left: RunningLab) -> None:
             await driven.sees("OVN_Northbound and OVN_Southbound have lost quorum")
             await driven.sees("NB no leader", "SB no leader", "northd unknown", "0/3 connected")
             shown = driven.text()
-            assert "No ovn-northd is active" not in shown and "is not connected" not in shown, (
-                "what follows is not told"
-            )
+            assert "No ovn-northd is active" not in shown
+            (consequence,) = (line for line in shown.splitlines() if "is not connected" in line)
+            assert "└" in consequence
 
 
 @pytest.mark.slow

@@ -39,5 +39,5 @@ def test_it_is_told_as_one_that_is_stuck(session: Cluster) -> None:
     assert caught.value.what.startswith("ovs-vswitchd did not respond to ovs-ofctl in kube-system/ovs-ovn-")
     assert "stuck" in caught.value.what and run.kubectl() in caught.value.next_step
     silent = [f for f in collect_health(session).findings if f.key == "chassis.silent"]
-    assert [f.title for f in silent] == [f"Node {NODE} does not respond"]
+    assert [f.title for f in silent] == [f"ovs-vswitchd on {NODE} does not respond"]
     assert "stuck" in silent[0].evidence and "New ones may fail" in silent[0].effect

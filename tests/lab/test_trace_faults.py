@@ -150,8 +150,9 @@ def test_a_dead_leader_and_then_no_quorum() -> None:
             )
             session.cache.forget()
             result = trace_request(session, parse_line(LINE))
-            assert result.explained.verdict is Verdict.DELIVERED
-            assert any("may be stale" in note for note in result.explained.notes)
+            assert result.explained.verdict is Verdict.UNKNOWN
+            assert result.flows.verdict is Verdict.DELIVERED
+            assert "may be stale" in " ".join((result.explained.headline, *result.explained.notes))
             assert "--no-leader-only" in result.commands[-1].argv
         finally:
             session.close()

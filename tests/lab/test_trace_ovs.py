@@ -310,7 +310,8 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
 @pytest.mark.parametrize(
     ("change", "back", "key"),
     [
-        ("route del default", "route add default via 10.16.0.1", "pod_route"),
+        ("route del default", "route add default via 10.16.0.1", "pod.no_default_route"),
+        ("route add prohibit 10.17.0.5", "route del prohibit 10.17.0.5", "pod_route"),
         ("link set eth0 address 00:00:00:20:b3:99", "link set eth0 address {mac}", "pod.mac"),
     ],
 )
@@ -323,7 +324,9 @@ def test_what_the_pod_itself_does_not_send_is_told(
     cluster.run_in_pod(source, "ip", *change.split())
     try:
         assert cluster.unanswered(source, "10.17.0.5")
+        session.cache.forget()
         diagnosis = traced(session, f"{source} default/dhcp-pod icmp").diagnosis
         assert (diagnosis.reason_key, diagnosis.verdict) == (key, Verdict.DROPPED)
     finally:
         cluster.run_in_pod(source, "ip", *back.format(mac=mac).split())
+        session.cache.forget()

@@ -11,6 +11,7 @@ from msgspec.structs import asdict
 
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nat import Translation
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.ovn.object_ref import ObjectRef
@@ -43,6 +44,11 @@ class Subject(Struct, frozen=True):
     def checks(self) -> Sequence[Check[Self]]:
         """Return the checks of this type. The package of a subject imports all of its checks."""
         return [function for owner, function in _CHECKS if isinstance(self, owner)]
+
+    @property
+    def title(self) -> str:
+        """Its name in a sentence."""
+        return self.name
 
     @property
     def group(self) -> Hashable:
@@ -142,7 +148,7 @@ class Problem(Struct, frozen=True):
     @property
     def label(self) -> str:
         """Its name in a list of such problems. Those with the same label count once."""
-        return self.subject.name
+        return self.subject.title
 
     @property
     def identity(self) -> Hashable:
@@ -163,6 +169,11 @@ class Problem(Struct, frozen=True):
         return ()
 
     @property
+    def broken_translations(self) -> Sequence[Translation]:
+        """The NAT rules that do not work because of it. Their pods show it."""
+        return ()
+
+    @property
     def awaits_address(self) -> str:
         """The node or pod that has this problem for as long as it gets no address, or ""."""
         return ""
@@ -175,7 +186,7 @@ class Problem(Struct, frozen=True):
     def facts(self) -> dict[str, object]:
         """Return the values for its texts and for JSON."""
         subject = self.subject
-        return {"name": subject.name, "node": subject.node, **asdict(self), "subject": subject.name}
+        return {"name": subject.title, "node": subject.node, **asdict(self), "subject": subject.name}
 
     def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
         """Return the values that describe its whole group. Without any, the evidence lists each problem."""

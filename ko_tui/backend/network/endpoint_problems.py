@@ -25,6 +25,7 @@ class EndpointProblems:
                 self._by_name[problem.subject.name].append(problem)
             elif owner := problem.owner:
                 self._by_object[owner.kind, owner.path].append(problem)
+        self._of_gateways = [problem for problem in result.problems if problem.broken_translations]
         self._of_node_ports: dict[tuple[str, str], list[Problem]] = defaultdict(list)  # by VPC and node
         for problem in result.problems:
             subject = problem.subject
@@ -43,8 +44,9 @@ class EndpointProblems:
 
     @property
     def names(self) -> set[str]:
-        """The names of the endpoints, ports and objects that have a problem."""
-        return {*self._by_name, *(name for _, name in (*self._by_object, *self._of_node_ports))}
+        """The names of the endpoints, ports, objects and routers that have a problem."""
+        routers = (rule.router for problem in self._of_gateways for rule in problem.broken_translations)
+        return {*self._by_name, *routers, *(name for _, name in (*self._by_object, *self._of_node_ports))}
 
     def own(self, endpoint: Endpoint) -> Sequence[Problem]:
         """Return those of its port, and the rows that change its traffic. With hostNetwork, it has its node's port."""
@@ -61,11 +63,21 @@ class EndpointProblems:
         of_subnet = self._by_object.get(("Subnet", endpoint.switch), ())
         return [*of_subnet, *self._by_object.get(("Node", endpoint.node), ())]
 
-    def of_node_port(self, endpoint: Endpoint) -> Sequence[Problem]:
-        """Return those that cut a pod off from its node. Only overlay pods in the node's VPC use that port."""
-        if endpoint.kind != "pod" or endpoint.host_network or endpoint.vlan:
+    def of_exits(self, endpoint: Endpoint) -> Sequence[Problem]:
+        """Return those that cut a pod off from its external gateway, or from its node.
+
+        Only overlay pods in the node's VPC use the node's port.
+        """
+        if endpoint.host_network:
             return ()
-        return self._of_node_ports.get((endpoint.vpc, endpoint.node), ())
+        problems = [
+            problem
+            for problem in self._of_gateways
+            if any(rule.covers(endpoint) for rule in problem.broken_translations)
+        ]
+        if endpoint.kind == "pod" and not endpoint.vlan:
+            problems += self._of_node_ports.get((endpoint.vpc, endpoint.node), ())
+        return problems
 
     def of_object(self, item: ObjectRef) -> Sequence[Problem]:
         """Return those of an object or a row."""

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
-from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS, KUBE_OVN_KINDS, OVN_NAT_KINDS
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Subject
@@ -43,7 +43,7 @@ __all__ = [
 ]
 
 _SELECTING_KINDS = ("NetworkPolicy", "SecurityGroup")
-_KINDS_FOR_ANY_POD = ("Vpc", "VpcEgressGateway", *CLUSTER_POLICY_KINDS, "ACL")
+_KINDS_FOR_ANY_POD = ("Vpc", "VpcEgressGateway", *OVN_NAT_KINDS, *CLUSTER_POLICY_KINDS, "ACL")
 
 
 def check_rows_of(model: Model, objects: Iterable[ObjectRef]) -> CheckResult:

@@ -12,7 +12,7 @@ from ko_tui.backend.model.doubts import doubts_among
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.paths.reach.failures import MAX_NAMED
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 from ko_tui.render.connectivity import failure_sentences, paths_summary
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
@@ -190,7 +190,10 @@ def _headline_without_problem(assessment: Assessment) -> Headline:
     is_dns_checked = (
         connections is not None and connections.value.check("dns").reached and not assessment.dns_age
     )
-    return Headline("ok", tr("No problems found"), "" if is_dns_checked else tr("DNS not checked"))
+    notes = [] if is_dns_checked else [tr("DNS not checked")]
+    if health is not None and health.not_checked:
+        notes.append(tr("some objects not checked"))
+    return Headline("ok", tr("No problems found"), join(", ", notes))
 
 
 def _headline_note(first: ListedProblem, assessment: Assessment) -> str:

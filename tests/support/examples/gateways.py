@@ -104,7 +104,11 @@ def _remove_gateway_nodes(cluster: ChangedCluster) -> None:
 
 EXAMPLES = [
     Example(
-        routes.NatWithoutGateway, "ovn-cluster", _remove_gateway_nodes, "default/dhcp-pod 8.8.8.8 tcp 443"
+        routes.NatWithoutGateway,
+        "ovn-cluster",
+        _remove_gateway_nodes,
+        "default/dhcp-pod 8.8.8.8 tcp 443",
+        "default/dhcp-pod",
     ),
     Example(
         subnet_gateways.NoGatewayNode,

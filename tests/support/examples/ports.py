@@ -145,6 +145,7 @@ EXAMPLES = [
         _GATEWAY,
         partial(_set, port=_GATEWAY, chassis=NONE),
         "default/dhcp-pod 8.8.8.8 tcp 443",
+        "default/dhcp-pod",
     ),
     Example(
         binding.NotStarted,

@@ -186,7 +186,7 @@ EXAMPLES = [
     Example(VpcRows, "ovn-cluster", without(ROUTE, '"::/0"')),
     Example(GatewayPolicy, "ovn-default", without(POLICY, f"{_GATEWAY_GROUP}_ip4"), pod=POD),
     Example(NodePolicy, NODE, without(POLICY, "172.18.0.3")),
-    Example(NatRows, "new", _add_fip),
+    Example(NatRows, "new", _add_fip, pod="default/client"),
     Example(EgressRows, "default/out", _add_egress_gateway),
     Example(NoGatewayAddress, "default/out", _add_egress_gateway),
     Example(

@@ -24,6 +24,7 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowBatch
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
+from ko_tui.backend.network.nodes.devices import NoBridgeMapping
 from ko_tui.backend.network.objects.events import WarnedObject
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.services.endpoints import NoEndpoints
@@ -32,6 +33,7 @@ from ko_tui.backend.paths.trace.request import parse_words
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
 from tests.support.saved import uncached
+from tests.unit.network.questions import make
 
 EXAMPLES = all_examples()
 ONLY_LIVE = {"clock.skew", "restore.stopped"}  # no saved cluster has these; see the lab tests
@@ -121,6 +123,13 @@ def test_why_names_the_problem_of_a_service_or_its_subnet(cluster: ChangedCluste
         why = Why(owner.kind.lower(), (owner.path,)).run(cluster.session)
         assert example.problem.key in keys(why.findings)
         assert not why.ok
+
+
+def test_gateway_node_concerns_only_what_it_translates(cluster: ChangedCluster) -> None:
+    make(cluster, NoBridgeMapping)
+    entries = (entry for top in NetworkMap().run(cluster.session).entries for entry in top.walk())
+    assert [entry.kind for entry in entries if NoBridgeMapping.key in keys(entry.problems)] == ["gateway"]
+    assert Why("default/server").run(cluster.session).ok
 
 
 def test_pod_depends_on_the_port_of_its_node(cluster: ChangedCluster) -> None:

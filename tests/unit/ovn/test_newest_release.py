@@ -8,7 +8,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.node_counters import has_dropped
-from ko_tui.backend.model.state.northd import vlan_setting
+from ko_tui.backend.model.state.northd import vlan_settings
 from ko_tui.ovn.output.dump_flows import parse_line
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions
@@ -47,8 +47,8 @@ def test_an_egress_rule_compares_the_port_of_the_service(address: str, port: int
     [
         ("26.09.0", None, 100, "tag_request=100"),
         ("25.03.0", None, 100, "tag=100"),
-        ("25.03.0", None, 0, "'tag=[]'"),
-        ("25.03.0", 101, 100, "tag=100 'tag_request=[]'"),
+        ("25.03.0", None, 0, "tag=[]"),
+        ("25.03.0", 101, 100, "tag=100 tag_request=[]"),
     ],
 )
 def test_the_advice_for_a_vlan(release: str, requested: int | None, vlan: int, setting: str) -> None:
@@ -56,7 +56,7 @@ def test_the_advice_for_a_vlan(release: str, requested: int | None, vlan: int, s
     cluster = on_release(
         release, ("nb", "Logical_Switch_Port", port, {"tag_request": requested or ["set", []]})
     )
-    assert vlan_setting(cluster, port, vlan) == setting
+    assert vlan_settings(cluster, port, vlan) == setting.split()
 
 
 def test_the_egress_tables_are_where_lookups_used_to_be() -> None:

@@ -19,6 +19,7 @@ from ko_tui.backend.model.findings import (
 )
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nat import gateway_node
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.ports import all_bindings, binding, known_bindings
 from ko_tui.backend.model.problem import Problem, Subject
@@ -29,6 +30,7 @@ from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.bfd import BfdProblem, BfdSession
 from ko_tui.backend.network.gateways.routes import DeadRoute, OwnHop
 from ko_tui.backend.network.gateways.vips import UnroutedVip
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.object_checks import TOPOLOGY
 from ko_tui.backend.network.objects.readiness import Unready
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, Outlier
@@ -75,11 +77,15 @@ def check_map(model: Model) -> MapChecks:
 
 def _subjects(model: Model) -> Iterator[Subject]:
     ports = known_bindings(model)
-    yield from (Port.named(port.name) for port in ports.ports.values() if port.type == GATEWAY_PORT)
+    for port in (port for port in ports.ports.values() if port.type == GATEWAY_PORT):
+        yield Port.named(port.name)
+        if node := read_or("", gateway_node, model, port.name.removeprefix("cr-")):
+            yield NodeSubject.named(node)
     yield from (Port.named(min(owners)) for owners in ports.conflicts.values())
     for kind in CHECKED_KINDS.values():
         yield from map(ObjectAudit.of, read_or((), model.objects, kind))  # its status reports a failure
-    yield from network_subjects(model)
+    if not model.cluster.is_past:  # the objects are those of today
+        yield from network_subjects(model)
 
 
 def _line(problem: Problem, finding: Finding) -> str:

@@ -13,7 +13,6 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.base import AddressHolder, NatRuleObject
 from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP, VpcNatGateway
-from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.ovn_nat import OvnEip, OvnNatRule
 from ko_tui.backend.access.kinds.registry import kinds_of
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet, Vlan
@@ -35,7 +34,6 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import all_endpoints
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.state.chassis import node_names
-from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.subnets.vpcs import MAX_OVERLAPS_NAMED, overlapping_vpcs
 from ko_tui.i18n import abbreviate, plural, tr
@@ -168,10 +166,7 @@ def _endpoints_by_subnet(model: Model) -> Mapping[str, Sequence[Endpoint]]:
 
 def _gateway_problems(model: Model, port: str, node: str) -> Iterator[Finding]:
     yield from check_map(model).problems[GATEWAY_PORT, port]
-    if (host := model.object(Node, node)) and not host.is_ready:
-        yield map_problem(
-            NotReady.key, node, tr("Node {node} is not ready: external connections fail", node=node)
-        )
+    yield from check_map(model).problems["Node", node]
 
 
 def _router_gateways(model: Model) -> Iterator[tuple[str, MapEntry]]:

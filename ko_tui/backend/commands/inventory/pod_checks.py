@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
 from functools import partial
 
@@ -24,11 +24,15 @@ from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoints_on
+from ko_tui.backend.model.nat import gateway_node, translations
 from ko_tui.backend.model.pods import entered_pods
 from ko_tui.backend.model.ports import nic_of_port
 from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.gateways.routes import LogicalRouter
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
-from ko_tui.backend.network.ports.subject import Nic, needs_port
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.network.row_checks import pod_subjects
 from ko_tui.backend.paths.reach.reachability import Reachability
 from ko_tui.errors import KoError
@@ -43,6 +47,7 @@ def check_one_pod(
         ports = [*nics, nic_of_port(model, f"{NODE_PORT}{nics[0].node}")]
         subjects: list[Subject] = [Nic.of(nic) for nic in ports if nic and needs_port(nic)]
         subjects += (SubnetGateway.named(Subnet, nic.switch) for nic in nics if nic.switch)
+        subjects += (subject for nic in nics for subject in _gateway_subjects(model, nic))
         subjects += () if cluster.is_past else pod_subjects(model, nics, blamed)
         return EndpointChecks(
             check_subjects(model, subjects),
@@ -51,6 +56,19 @@ def check_one_pod(
             is_saved=not cluster.live,
             is_past=cluster.is_past,
         )
+
+
+def _gateway_subjects(model: Model, nic: Endpoint) -> Iterator[Subject]:
+    """Yield the router, the gateway ports and the gateway nodes that translate the address of a NIC."""
+    router = LogicalRouter(nic.vpc, "")
+    try:
+        for port, rules in translations(model).items():
+            if any(rule.covers(nic) for rule in rules):
+                yield from (router, Port.named(f"cr-{port}"))
+                if node := gateway_node(model, port):
+                    yield NodeSubject.named(node)
+    except UnreadError:  # its checks report it
+        yield router
 
 
 def trace_one_pod(

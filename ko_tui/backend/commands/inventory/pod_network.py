@@ -226,7 +226,7 @@ def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
             facts={"node": nic.node},
         )
     if node.is_ready or pod.ip:  # a pod that runs keeps its network without the kubelet
-        return passed_step("pod.node", tr("Node"), nic.node, node=nic.node)
+        return passed_step("pod.node", tr("Scheduled"), nic.node, node=nic.node)
     ready = node.condition("Ready")
     return pod_finding(
         NotReady(NodeSubject.named(nic.node), ready.message if ready else ""), cluster.namespace

@@ -26,6 +26,7 @@ from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
+from ko_tui.backend.network.gateways.routes import LogicalRouter
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.rows import Missing
@@ -58,12 +59,12 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         """Return the problems of an endpoint and of what it depends on, causes first; then its rows that differ."""
         own = self.problems.own(endpoint)
         shown = [problem for problem in (*own, *self.problems.inherited(endpoint)) if problem.brief]
-        of_node = [finding_of(problem, self.namespace) for problem in self.problems.of_node_port(endpoint)]
+        of_exits = [finding_of(problem, self.namespace) for problem in self.problems.of_exits(endpoint)]
         if not own and not shown:
-            return of_node
+            return of_exits
         shown.sort(key=self.result.causes.__contains__)
         rows = dict.fromkeys(self._row_findings[item.group, item.label] for item in differences_in(own))
-        return [*(pod_finding(problem, self.namespace) for problem in shown), *rows, *of_node]
+        return [*(pod_finding(problem, self.namespace) for problem in shown), *rows, *of_exits]
 
     @cached_property
     def _row_findings(self) -> Mapping[Hashable, Finding]:
@@ -107,7 +108,7 @@ def _unread(source: str, reason: str) -> Finding:
 def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
     if isinstance(subject, Port | NodeSubject):
         return error.is_error or error.source != "Pod"  # a role may be limited to some namespaces
-    return error.is_error and (subject is None or isinstance(subject, SubnetGateway))
+    return error.is_error and (subject is None or isinstance(subject, SubnetGateway | LogicalRouter))
 
 
 class EndpointTraces(Struct, frozen=True, dict=True):
@@ -171,7 +172,8 @@ def port_states(
     marked = checks.problems.names | traces.names  # most pods need no lookup
     for endpoint in endpoints:
         key = endpoint.key
-        if has_own_netns(endpoint) and marked.isdisjoint((key, endpoint.lsp, endpoint.node, endpoint.switch)):
+        names = key, endpoint.lsp, endpoint.node, endpoint.switch, endpoint.vpc
+        if has_own_netns(endpoint) and marked.isdisjoint(names):
             if not checks.is_preliminary:
                 states[key] = _state_without_problem(endpoint, checks, traces)
         elif findings := endpoint_findings(endpoint, checks, traces):

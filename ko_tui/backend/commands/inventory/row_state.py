@@ -4,34 +4,37 @@ from __future__ import annotations
 
 from enum import Enum
 from functools import cache
+from typing import TYPE_CHECKING
 
-from ko_tui.backend.model.finding import Finding, Severity, plain_facts
 from ko_tui.i18n import N_, current_language, tr
+
+if TYPE_CHECKING:
+    from ko_tui.backend.model.finding import Finding
 
 
 class RowState(Enum):
     """Each has a key, a severity and a title."""
 
-    WELL = "network.well", Severity.OK, N_("no known problem")
-    NODE_UNQUERIED = "network.node_unqueried", Severity.SKIPPED, N_("no known problem; node not queried")
-    INSIDE_SKIPPED = "network.inside_skipped", Severity.SKIPPED, N_("OK in OVN; inside not read")
-    CHECKING = "network.checking", Severity.OK, N_("checking connections")
-    UNTRACED = "network.untraced", Severity.UNKNOWN, N_("port is up; connections not traced")
-    UNRECORDED = "network.unrecorded", Severity.OK, N_("node not recorded; port is bound")
-    PORT_ABSENT = "network.port.absent", Severity.INFO, N_("no port at that time")
+    WELL = "network.well", "ok", N_("no known problem")
+    NODE_UNQUERIED = "network.node_unqueried", "skipped", N_("no known problem; node not queried")
+    INSIDE_SKIPPED = "network.inside_skipped", "skipped", N_("OK in OVN; inside not read")
+    CHECKING = "network.checking", "ok", N_("checking connections")
+    UNTRACED = "network.untraced", "unknown", N_("port is up; connections not traced")
+    UNRECORDED = "network.unrecorded", "ok", N_("node not recorded; port is bound")
+    PORT_ABSENT = "network.port.absent", "info", N_("no port at that time")
     INSIDE_UNREAD = (
         "network.inside_unread",
-        Severity.UNKNOWN,
+        "unknown",
         N_("port is up; addresses inside the pod could not be read"),
     )
-    CANCELLED = "network.cancelled", Severity.UNKNOWN, N_("not checked: cancelled")
-    UNREAD = "network.unread", Severity.UNKNOWN, N_("{name} could not be read")
-    OTHER_CNI = "network.other_cni", Severity.INFO, N_("not checked: from another CNI")
-    STARTING = "network.starting", Severity.UNKNOWN, N_("not connected yet")
-    UNEXPLAINED = "network.unexplained", Severity.UNKNOWN, N_("not connected; ko-tui why shows the cause")
-    NODE_UNREAD = "network.node_unread", Severity.UNKNOWN, N_("its node does not respond")
-    CONTAINERS = "network.containers", Severity.INFO, N_("connected; its containers have not started")
-    OLD = "connection.old", Severity.OK, N_("OK {age}")
+    CANCELLED = "network.cancelled", "unknown", N_("not checked: cancelled")
+    UNREAD = "network.unread", "unknown", N_("{name} could not be read")
+    OTHER_CNI = "network.other_cni", "info", N_("not checked: from another CNI")
+    STARTING = "network.starting", "unknown", N_("not connected yet")
+    UNEXPLAINED = "network.unexplained", "unknown", N_("not connected; ko-tui why shows the cause")
+    NODE_UNREAD = "network.node_unread", "unknown", N_("its node does not respond")
+    CONTAINERS = "network.containers", "info", N_("connected; its containers have not started")
+    OLD = "connection.old", "ok", N_("OK {age}")
 
     @property
     def key(self) -> str:
@@ -43,8 +46,10 @@ class RowState(Enum):
 
     def with_details(self, evidence: str = "", **facts: str) -> Finding:
         """Return it with its evidence, and with the values of its title."""
+        from ko_tui.backend.model.finding import Finding, Severity, plain_facts  # not before the first paint
+
         key, severity, title = self.value
-        return Finding(severity, key, tr(title, **facts), evidence, facts=plain_facts(facts))
+        return Finding(Severity(severity), key, tr(title, **facts), evidence, facts=plain_facts(facts))
 
 
 @cache

@@ -54,6 +54,7 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
+from ko_tui.backend.model.pods import INSIDE_PODS
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.services.endpoints import NoEndpoints
@@ -245,11 +246,14 @@ def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | 
 
 
 def _inside_steps(nics: Sequence[Endpoint], checks: EndpointChecks) -> Iterator[Finding]:
-    """Yield the step that the pod has its addresses, if that was read."""
+    """Yield the step that the pod has its addresses, or why there is no way to read them."""
     is_changed = any(isinstance(problem, (AddressRemoved, MacChanged)) for problem in checks.result.problems)
     if checks.entered_pods and not is_changed:
         address = ", ".join(ip for nic in nics if nic.lsp for ip in nic.ips)
         yield passed_step("pod.inside", tr("Address inside the pod"), address, address=address)
+    for error in checks.result.errors:
+        if error.source == INSIDE_PODS and not error.is_error:
+            yield Finding(Severity.SKIPPED, "pod.inside", tr("Address inside the pod"), error.reason)
 
 
 def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]:

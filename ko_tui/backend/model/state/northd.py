@@ -39,14 +39,14 @@ def ovn_version(cluster: Cluster, otherwise: OvnVersion = DEFAULT) -> OvnVersion
     return nearest(internal) if internal else otherwise
 
 
-def vlan_setting(cluster: Cluster, port: str, vlan: int) -> str:
+def vlan_settings(cluster: Cluster, port: str, vlan: int) -> list[str]:
     """Return the arguments of ``ovn-nbctl set`` that give a localnet port a VLAN; 0 is none. Raises ClusterError.
 
     ovn-northd copies ``tag_request`` over ``tag``, and since 26.09 erases a tag without one. Kube-OVN writes only
     ``tag``, so a needless ``tag_request`` would undo its later changes.
     """
     if northd_release(cluster) >= _FIRST_TO_ERASE_TAGS:
-        return f"tag_request={vlan}"
+        return [f"tag_request={vlan}"]
     rows = cluster.rows("nb", "Logical_Switch_Port", ("tag_request",), record=port).value
-    setting = f"tag={vlan}" if vlan else "'tag=[]'"
-    return f"{setting} 'tag_request=[]'" if any(many(row["tag_request"]) for row in rows) else setting
+    setting = f"tag={vlan}" if vlan else "tag=[]"
+    return [setting, "tag_request=[]"] if any(many(row["tag_request"]) for row in rows) else [setting]

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Self, TypeVar
+from typing import Self
 
-from ko_tui.backend.model.facts import derived, fact
+from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nat import Translation, translations
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.releases import is_recorded
-from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.state.controller import controller_release
 from ko_tui.backend.model.state.static_routes import (
     POD_GATEWAY_PRIORITY,
@@ -27,8 +27,6 @@ from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.verdict import Verdict
-
-T = TypeVar("T")
 
 ROUTES = N_("routes")
 _UNUSED_ROUTE_TEXTS = {
@@ -128,12 +126,16 @@ class NatWithoutGateway(Problem, frozen=True):
         "lrp-get-gateway-chassis {port}"
     )
     port: str
-    rules: tuple[tuple[str, str], ...]  # the external address and the logical network of each
+    rules: Sequence[Translation]
+
+    @property
+    def broken_translations(self) -> Sequence[Translation]:
+        return self.rules
 
     def affects(self, path: PacketPath) -> bool:
         port, source = path.untranslated
         return port == self.port and any(
-            path.destination == external or in_networks(source, logical) for external, logical in self.rules
+            path.destination == rule.external or in_networks(source, rule.logical) for rule in self.rules
         )
 
 
@@ -183,30 +185,7 @@ def check_default_router(model: Model, router: LogicalRouter) -> Iterator[Proble
 @LogicalRouter.check
 def check_external_ports(model: Model, router: LogicalRouter) -> Iterator[Problem]:
     """Check that a port has a gateway node if NAT rules use addresses of its network."""
-    rules = _nat_rules(model).get(router.name)
-    if not rules:
-        return
-    for name in _router_ports(model).get(router.name, ()):
-        port = binding(model, name)
-        if port is None or port.type != "patch" or binding(model, f"cr-{name}"):
-            continue
-        networks = ",".join(port.addresses)
-        if own := tuple(rule for rule in rules if in_networks(rule[0], networks)):
-            yield NatWithoutGateway(router, name, own)
-
-
-@derived
-def _nat_rules(model: Model) -> Mapping[str, Sequence[tuple[str, str]]]:
-    rows = northbound_rows(model, "NAT", "_uuid", "external_ip", "logical_ip")
-    return _by_router(model, "nat", {row["_uuid"]: (row["external_ip"], row["logical_ip"]) for row in rows})
-
-
-@derived
-def _router_ports(model: Model) -> Mapping[str, Sequence[str]]:
-    rows = northbound_rows(model, "Logical_Router_Port", "_uuid", "name")
-    return _by_router(model, "ports", {row["_uuid"]: row["name"] for row in rows})
-
-
-def _by_router(model: Model, column: str, by_uuid: Mapping[str, T]) -> dict[str, list[T]]:
-    routers = northbound_rows(model, "Logical_Router", "name", "nat", "ports") if by_uuid else ()
-    return {row["name"]: [by_uuid[uuid] for uuid in many(row[column]) if uuid in by_uuid] for row in routers}
+    for name, rules in translations(model).items():
+        port = binding(model, name) if rules[0].router == router.name else None
+        if port and port.type == "patch" and not binding(model, f"cr-{name}"):
+            yield NatWithoutGateway(router, name, rules)

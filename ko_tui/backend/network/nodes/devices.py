@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nat import Translation, gateway_node, gateway_translations, translations
 from ko_tui.backend.model.nodes import bridge, bridge_nics, chassis_of, links, node_state
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import networks_needed
+from ko_tui.backend.model.ports import all_bindings, networks_needed
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.routes import devices_by_address
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import parse_address
@@ -48,6 +50,11 @@ class NoBridgeMapping(Problem, frozen=True):
         "--field-selector spec.nodeName={node}"
     )
     networks: tuple[str, ...]
+    rules: Sequence[Translation] = ()
+
+    @property
+    def broken_translations(self) -> Sequence[Translation]:
+        return self.rules
 
     def affects(self, path: PacketPath) -> bool:
         return any(path.exit == (self.subject.node, network) for network in self.networks)
@@ -104,7 +111,19 @@ def missing_mappings(model: Model, node: NodeSubject, networks: Iterable[str]) -
         and chassis.bridges is not None
         and (missing := set(networks) - chassis.bridges.keys())
     ):
-        yield NoBridgeMapping(node, tuple(sorted(missing)))
+        rules = read_or((), _translations_to, model, node.name, missing)
+        yield NoBridgeMapping(node, tuple(sorted(missing)), rules)
+
+
+def _translations_to(model: Model, node: str, networks: set[str]) -> Sequence[Translation]:
+    """Return the NAT rules that a node applies as the gateway to some physical networks."""
+    bindings = all_bindings(model)
+    return tuple(
+        rule
+        for port in translations(model)
+        if gateway_node(model, port) == node and bindings.networks.get(bindings.localnet_of(port)) in networks
+        for rule in gateway_translations(model, port)
+    )
 
 
 @NodeSubject.check

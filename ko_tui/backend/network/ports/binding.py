@@ -7,12 +7,13 @@ from contextlib import suppress
 
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nat import Translation, gateway_translations
 from ko_tui.backend.model.nodes import bridge, chassis_table, ports_on_several_nodes
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import binding, kubelet_failures, unbound_port
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.port_bindings import PortBinding
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
 from ko_tui.i18n import N_
@@ -113,6 +114,11 @@ class GatewayUnbound(Unbound, frozen=True):
     effect = N_("Traffic through the gateway is dropped.")
     advice = N_("Check the gateway nodes of the port: kubectl ko nbctl lrp-get-gateway-chassis {router_port}")
     router_port: str
+    rules: Sequence[Translation] = ()
+
+    @property
+    def broken_translations(self) -> Sequence[Translation]:
+        return self.rules
 
 
 class Misplaced(PortProblem, frozen=True):
@@ -155,7 +161,8 @@ def check_bound(model: Model, subject: Port) -> Iterator[Problem]:
     if isinstance(subject, Nic):
         yield _why_unbound(model, subject, port)
     elif port.type in ("chassisredirect", "l3gateway"):
-        yield GatewayUnbound(subject, port.name.removeprefix("cr-"))
+        router_port = port.name.removeprefix("cr-")
+        yield GatewayUnbound(subject, router_port, read_or((), gateway_translations, model, router_port))
 
 
 def _why_unbound(model: Model, nic: Nic, port: PortBinding) -> Problem:

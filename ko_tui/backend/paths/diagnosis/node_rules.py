@@ -10,10 +10,11 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import in_userspace, ovs_release
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import known_bindings
-from ko_tui.backend.model.state.northd import vlan_setting
+from ko_tui.backend.model.ports import SWITCH_PORTS, known_bindings
+from ko_tui.backend.model.state.northd import vlan_settings
 from ko_tui.backend.model.state.port_bindings import PortBindings
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, known_chassis, nodes_passed
@@ -46,7 +47,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
         str(port.tag),
     )
     if is_retagged and (vlan := _vlan_id(source, model)) != str(port.tag):
-        setting = vlan_setting(model.cluster, localnet, int(vlan) if vlan.isdecimal() else 0)
+        settings = vlan_settings(model.cluster, localnet, int(vlan) if vlan.isdecimal() else 0)
         return verdict_finding(
             "other_vlan",
             Verdict.DROPPED,
@@ -56,11 +57,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
                 tag=port.tag,
                 vlan=vlan,
             ),
-            tr(
-                "Correct it: kubectl ko nbctl set Logical_Switch_Port {port} {setting}",
-                port=localnet,
-                setting=setting,
-            ),
+            tr("Set it in OVN: {command}", command=nbctl_command("set", SWITCH_PORTS, localnet, *settings)),
         )
     if not node:
         return None

@@ -107,7 +107,7 @@ def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:
     receiver = trace.destination
     if receiver.kind == "service" or trace.reason in ("receiver_disabled", "resolve"):
         receiver = known_receiver(model, receiver, trace.unresolved_hop or trace.last_address())
-    nics = {nic.lsp: nic for nic in (trace.source, receiver) if needs_port(nic)}
+    nics = {nic.lsp: nic for nic in (_sender(trace, model), receiver) if needs_port(nic)}
     names = [*nics, *_receivers(trace), _unbound_port(trace), _router_port(trace)]
     for name in filter(None, dict.fromkeys(names)):
         nic = nics.get(name) or _nic_of(name, model)
@@ -119,6 +119,15 @@ def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:
             for owner in known_bindings(model).owners(port, address)
         }
         yield from map(Port.named, sorted(owners.difference(names)))
+
+
+def _sender(trace: TracedPacket, model: Model) -> Endpoint:
+    """Return the sending NIC with its own addresses. A gateway or a node forwards packets with those of others."""
+    source = trace.source
+    port = known_bindings(model).ports.get(source.lsp)
+    if port and needs_port(source) and set(source.ips).isdisjoint(port.addresses):
+        return _nic_of(source.lsp, model) or source
+    return source
 
 
 def _nic_of(name: str, model: Model) -> Endpoint | None:

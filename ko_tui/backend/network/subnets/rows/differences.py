@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
 from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.nat import Translation
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference
@@ -137,7 +138,7 @@ class NodePolicy(RoutingDifference, frozen=True):
     effect = N_("Packets from pods to the node take another path, where they can be translated or dropped.")
 
 
-class NatRows(RoutingDifference, frozen=True):
+class NatRows(RoutingDifference, frozen=True, kw_only=True):
     key = "drift.nat"
     title = N_("{kind} {name} is not in effect")
     many = N_("{count} objects of kind {kind} are not in effect")
@@ -146,6 +147,11 @@ class NatRows(RoutingDifference, frozen=True):
         "OvnSnatRule": N_("Outgoing packets do not get the external address, so replies can be lost."),
         "OvnDnatRule": N_("Connections to the external address and port fail."),
     }
+    rules: Sequence[Translation] = ()
+
+    @property
+    def broken_translations(self) -> Sequence[Translation]:
+        return self.rules
 
 
 class EgressRows(RoutingDifference, frozen=True):

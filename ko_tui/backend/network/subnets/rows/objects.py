@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
@@ -13,12 +12,14 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.nat import Translation
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.row_subjects import ObjectRows
-from ko_tui.backend.model.state.northd import vlan_setting
+from ko_tui.backend.model.state.northd import vlan_settings
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import Difference, describe_values, last_change, nbctl_command
+from ko_tui.backend.network.subnets.rows.differences import NatRows
 from ko_tui.backend.network.subnets.rows.effects import (
     affected_pods,
     effect_of,
@@ -232,7 +233,7 @@ class _RowOwner:
             return ""
         record = key.name if key.table in (SWITCH_PORT, ROUTER_PORT, ROUTER, BALANCER) else row["_uuid"]
         if column == "tag":
-            settings = shlex.split(vlan_setting(self._model.cluster, key.name, int(expected or 0)))
+            settings = vlan_settings(self._model.cluster, key.name, int(expected or 0))
         else:
             settings = [f'{column}="{expected}"' if ":" in expected else f"{column}={expected or '[]'}"]
         return tr("Set it in OVN: {command}", command=nbctl_command("set", key.table, record, *settings))
@@ -253,6 +254,8 @@ class _RowOwner:
         facts = packet_facts(key, self._expected.rows) if wanted else {}
         if key.table in (SWITCH, SWITCH_PORT, ROUTER_PORT):
             facts["networks"] = ",".join(self._networks_behind(key, wanted))
+        if key.table == NAT and problem is NatRows:
+            facts["rules"] = (Translation(key.parent, wanted["logical_ip"], wanted["external_ip"]),)
         if key.table == BALANCER:
             balancer = wanted or self._model.named(BALANCER, key.name, ("protocol",)) or {}
             facts["protocol"] = balancer.get("protocol") or "tcp"

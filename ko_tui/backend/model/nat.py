@@ -1,0 +1,67 @@
+"""The NAT rules of OVN's routers, and the gateways that apply them. All functions raise UnreadError."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import chassis_table
+from ko_tui.backend.model.ports import binding
+from ko_tui.backend.model.rows import northbound_rows
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.ovsdb.rows import Row, many
+
+
+class Translation(NamedTuple):
+    """A rule of a ``router`` between a ``logical`` address or network and an ``external`` address."""
+
+    router: str
+    logical: str
+    external: str
+    is_distributed: bool = False  # the node of the pod applies it, and not the gateway node
+
+    def covers(self, endpoint: Endpoint) -> bool:
+        """Return whether it translates an address of an endpoint."""
+        return endpoint.vpc == self.router and any(in_networks(ip, self.logical) for ip in endpoint.ips)
+
+
+@derived
+def translations(model: Model) -> Mapping[str, tuple[Translation, ...]]:
+    """Return the rules by the router port whose network has their external address."""
+    rows = northbound_rows(model, "NAT", "_uuid", "external_ip", "logical_ip", "external_mac")
+    nat = {row["_uuid"]: row for row in rows}
+    if not nat:
+        return {}
+    by_port = {}
+    for router in northbound_rows(model, "Logical_Router", "name", "nat", "ports"):
+        rules = [
+            Translation(router["name"], row["logical_ip"], row["external_ip"], bool(row["external_mac"]))
+            for row in filter(None, map(nat.get, many(router["nat"])))
+        ]
+        if not rules:
+            continue
+        for port, networks in _port_networks(model, router):
+            if own := tuple(rule for rule in rules if in_networks(rule.external, networks)):
+                by_port[port] = own
+    return by_port
+
+
+def _port_networks(model: Model, router: Row) -> Iterator[tuple[str, str]]:
+    own = set(many(router["ports"]))
+    for row in northbound_rows(model, "Logical_Router_Port", "_uuid", "name"):
+        if row["_uuid"] in own and (port := binding(model, row["name"])):
+            yield port.name, ",".join(port.addresses)
+
+
+def gateway_translations(model: Model, port: str) -> Sequence[Translation]:
+    """Return the rules that the gateway node of a router port applies."""
+    return tuple(rule for rule in translations(model).get(port, ()) if not rule.is_distributed)
+
+
+def gateway_node(model: Model, port: str) -> str:
+    """Return the active gateway node of a router port, or ""."""
+    redirect = binding(model, f"cr-{port}")
+    return chassis_table(model).hostnames.get(redirect.chassis, "") if redirect else ""
