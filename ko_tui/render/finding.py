@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.i18n import N_, join, tr
@@ -34,11 +34,8 @@ def finding_lines(finding: Finding, width: int, location: str = "") -> list[Line
 
     A consequence has a branch in place of the empty line and its severity.
     """
-    severity = padded(_severity_label(finding), 9)
-    title = one_line(finding.title + location)
-    lines: list[Line] = [BLANK, [(f" {severity}", _tone(finding)), (title, "strong")]]
-    if is_consequence(finding):
-        lines = [[(f" {padded(glyphs().corner, 9)}", "dim"), (title, _tone(finding))]]
+    lines: list[Line] = [] if is_consequence(finding) else [BLANK]
+    lines += _title_lines(finding, one_line(finding.title + location), width)
     parts = finding_parts(finding)
     for number, (label, text) in enumerate(parts, 1):
         is_next_step = bool(finding.next_step) and number == len(parts)
@@ -46,6 +43,17 @@ def finding_lines(finding: Finding, width: int, location: str = "") -> list[Line
         for index, row in enumerate(wrapped(text, max(20, width - 20))):
             lines.append([(f"          {padded('' if index else label, 7)} ", tone), (row, "")])
     return lines
+
+
+def _title_lines(finding: Finding, title: str, width: int) -> Iterator[Line]:
+    for index, row in enumerate(wrapped(title, max(20, width - 12))):
+        if is_consequence(finding):
+            yield [(f" {padded('' if index else glyphs().corner, 9)}", "dim"), (row, _tone(finding))]
+        else:
+            yield [
+                (f" {padded('' if index else _severity_label(finding), 9)}", _tone(finding)),
+                (row, "strong"),
+            ]
 
 
 def note_lines(text: str, width: int) -> list[Line]:

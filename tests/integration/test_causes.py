@@ -23,7 +23,6 @@ from ko_tui.backend.commands.history.replay import Footprint, trace_on_state
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.files import log_cache_key
 from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_logs
-from ko_tui.backend.model.state import services
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.render.history.log import change_line
 from ko_tui.render.lines import plain
@@ -136,7 +135,8 @@ def test_a_target_port_that_the_pods_do_not_declare_is_unknown(logs: tuple[Datab
     north, south = map(retargeted, logs)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(
-            services, "current_endpoints", lambda *_: {("10.16.0.6", "8081"), ("10.16.0.7", "8081")}
+            "ko_tui.backend.network.services.endpoints.current_endpoints",
+            lambda *_: {("10.16.0.6", "8081"), ("10.16.0.7", "8081")},
         )
         latest, *_, first = states_in((north, south), SERVICE, start, record["periods"][index + 1][0])
     assert (latest.works, first.works) == (None, True)

@@ -25,6 +25,7 @@ class Answer:
     status: int
     findings: Sequence[dict[str, Any]]
     commands: Sequence[Sequence[str]]
+    unread: Sequence[str]  # status lists these apart from its findings
 
     def keys(self, *severities: str) -> set[tuple[str, str]]:
         """Return the key and the object of each finding with one of these severities."""
@@ -38,7 +39,8 @@ def answer_of(line: CommandLine, lab: RunningLab, words: Sequence[str]) -> Answe
     result = json.loads(done.out or "{}")
     execs = [parse_qs(request.query)["command"] for request in lab.audit if request.path.endswith("/exec")]
     commands = [command for argv in execs for command in split_batch(argv[4:]) or [argv]]  # after timeout(1)
-    return Answer(done.status, result.get("checks") or result.get("findings") or [], commands)
+    findings = result.get("checks") or result.get("findings") or []
+    return Answer(done.status, findings, commands, result.get("partial", ()))
 
 
 def obstacles(lab: RunningLab, answer: Answer) -> Iterator[tuple[str, AbstractContextManager[None]]]:

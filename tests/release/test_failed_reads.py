@@ -68,7 +68,8 @@ def defect(words: str, whole: Answer, partial: Answer) -> str:
     if passed := (partial.keys("ok", "skipped") - whole.keys("ok", "skipped")) & whole.keys(*PROBLEMS):
         return f"passes {sorted(passed)}"
     is_unreached = any(key == "node.unreached" for key, _ in partial.keys(*PROBLEMS))
-    is_unknown = partial.status == 3 or is_unreached or partial.keys("unknown") - whole.keys("unknown")
+    has_more_unread = partial.unread != whole.unread or partial.keys("unknown") - whole.keys("unknown")
+    is_unknown = partial.status == 3 or is_unreached or has_more_unread
     if (missed := whole.keys(*PROBLEMS) - partial.keys(*PROBLEMS)) and not is_unknown:
         return f"misses {sorted(missed)} in silence"
     # The verdict of a trace is that of the flows. What it could not read on a node is a finding beside it.

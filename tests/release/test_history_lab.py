@@ -50,7 +50,8 @@ def test_the_history_outlives_a_compaction(
                     lab.cluster.central_place(index).run(
                         "ovn-appctl", "-t", control_socket(database), "ovsdb-server/compact"
                     )
-            assert look()[0] == []
+            lab.cluster.sync()  # a copy keeps its log until the next write
+            until(lambda: not look()[0], "the compacted file to be read")
             assert "This flow has existed since before" in line(lab, "trace", *PAIR).out
             assert line(lab, "when", *PAIR).out.startswith("Broken since before")
             longer = line(lab, "when", *PAIR, "--history", file).out

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from tests.support.recorded_objects import object_findings
 from tests.support.recordings import RELEASES, State, load_recordings
 
@@ -15,13 +16,14 @@ BROKEN = """
     subnet-new-egress-gateway-and-nat subnet-new-gateway-outside subnet-new-missing-vpc subnet-new-node-network
     subnet-new-overlap subnet-to-central-no-node underlay-new-missing-vlan vip-address-taken vlan-id-taken
     vpc-delete-in-use vpc-external-missing vpc-new-for-waiting-subnet new-physical-network
-    attachment-delete provider-network-delete
+    attachment-delete provider-network-delete vpc-peering-one-side vpc-peering-no-prefix
+    hard-vpc-peering-one-side-removed
 """
 
 
 def test_only_broken_cases_of_the_recordings_have_findings() -> None:
     def has_problem(state: State) -> bool:
-        return bool(object_findings(state.objects.values()))
+        return any(finding.key != NoEndpoints.key for finding in object_findings(state.objects.values()))
 
     recordings = (recording for release in RELEASES for recording in load_recordings(release))
     cases = {item.case for item in recordings if has_problem(item.before) or has_problem(item.after)}

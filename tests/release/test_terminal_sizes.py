@@ -38,4 +38,5 @@ async def test_every_place_keeps_within_the_terminal_and_names_help(
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         await driven.until(lambda: "? help" in driven.text().splitlines()[-1], "help at the result")
-        assert driven.text().splitlines()[-1].lstrip().startswith("enter")
+        await driven.settled()
+        within(driven, size)

@@ -33,6 +33,7 @@ from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.network import object_checks  # noqa: F401 (registers the checks)
 from ko_tui.backend.network.objects.events import WarnedObject
 from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from tests.support.recordings import FOLDER, Object, Recording, load_recordings
 
 LATER = "2099-01-01T00:00:00Z"  # by then, every recorded state has lasted for long
@@ -67,7 +68,7 @@ class ObjectSource:
     def database(self, *_: object, **__: object) -> NoReturn:
         raise NotInSnapshotError("not recorded")
 
-    exec = database
+    exec = logs = database
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
         for item in self._objects.get(resource, ()):
@@ -84,7 +85,7 @@ def cluster_of(source: ObjectSource) -> Cluster:
 def check_objects(model: Model) -> CheckResult:
     """Run the checks of a status that read only objects."""
     with question():
-        return check_all(model, ObjectStatus, ObjectAudit, Outlier, WarnedObject)
+        return check_all(model, ObjectStatus, ObjectAudit, Outlier, WarnedObject, PendingPod)
 
 
 def object_findings(objects: Iterable[Object]) -> list[Finding]:

@@ -17,26 +17,26 @@ from tests.integration.e2e.pseudoterminal import Pseudoterminal, load_program, s
 
 # Each goes on where the one before it ended: keys, and what the screen shows once they are obeyed.
 JOURNEYS = (
-    (("4", "TUNNEL KEY"), ("\r", "ls_in_check_port_sec")),
-    (("\x1b", "TUNNEL KEY"), ("jjj\r", "› ovn-default"), ("\r", "enter explain")),
-    ((":lflow ovn-default ls_out_acl\r", " 38 flows"), ("/np1\r", " of 268 flows")),
-    (("\x1b", "23 rules"), ("\x1b", "TUNNEL KEY"), ("1", "northd active")),
-    (("2", "NAMESPACE"), ("/web-1\r", "1 of 52"), ("t", "default/web-1")),
+    (("4", "TUNNEL KEY"), ("\r", "› attach-net")),
+    (("\x1b", "TUNNEL KEY"), ("jjjj\r", "› ovn-default"), ("\r", "x mark")),
+    ((":lflow ovn-default ls_in_lb\r", "· ls_in_lb"), ("/np1\r", "› /np1")),
+    (("\x1b", "Flows › ovn-default"), ("\x1b", "TUNNEL KEY"), ("1", "northd active")),
+    (("2", "NAMESPACE"), ("/web-1\r", "1 of 49"), ("t", "default/web-1")),
     (
         ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Delivered"),
         ("j", "lr_in_ip_routing"),
     ),
     (("R", "ingress(dp="), ("\x1b", "Delivered"), ("\x1b", "/web-1")),
-    (("\x1b", "52 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", "enter details")),
+    (("\x1b", "49 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", "enter details")),
     (
         ("?", "help"),
-        ("\x1b", "52 items"),
+        ("\x1b", "49 items"),
         ("o", "apiVersion"),
-        ("\x1b", "52 items"),
+        ("\x1b", "49 items"),
         (":openflow\r", "kube-ovn-worker2"),
     ),
     (("\r", "phy_to_log"), ("\x1b", "kube-ovn-worker2"), ("q", "Quit ko-tui?"), ("\x1b", "kube-ovn-worker2")),
-    ((":pods /coredns\r", "of 52"), ("W", "reach"), ("\x1b", "of 52"), (":ops\r", "Operations")),
+    ((":pods /coredns\r", "of 49"), ("W", "reach"), ("\x1b", "of 49"), (":ops\r", "Operations")),
     (
         ("\x10", "Search for commands"),
         ("\x1b", "Operations"),

@@ -350,4 +350,4 @@ async def test_the_logs_of_the_right_node_are_followed(
         await mode(driven, "status")
         await driven.sees("1 problem")
         await driven.press("L")
-        await driven.sees("logs › WARNING The port of vpc2/tenant-b", "log of kube-ovn-cni-")
+        await driven.sees("› WARNING The port of vpc2/tenant-b", "log of kube-ovn-cni-")

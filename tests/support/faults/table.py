@@ -588,9 +588,9 @@ while True:
     ),
     # -- Drops of OVN, in words --
     Fault(
-        "a rule that rejects", "default/client default/web-0 tcp 8080", f"{WORKER2} default/web-0", "reject with tcp",
-        [f"default/web-0: {NFT.format('input', 'tcp dport 8080 counter reject with tcp reset')}"],
-        [f"default/web-0: {NO_NFT}"],
+        "a rule that rejects", "default/client default/web-0 tcp 8080", f"{WORKER2} default/web-0", "tcp-reset",
+        ["default/web-0: iptables -I INPUT -p tcp --dport 8080 -j REJECT --reject-with tcp-reset"],
+        ["default/web-0: iptables -D INPUT -p tcp --dport 8080 -j REJECT --reject-with tcp-reset"],
     ),
     Fault(
         "ovn-northd is paused, and an ACL stays", "default/client default/web-0 icmp", f"{WORKER2} tunnel",

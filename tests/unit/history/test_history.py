@@ -13,10 +13,14 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.decoding import read_object
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.backend.commands.history.connection_history import connection_history
+from ko_tui.backend.commands.history.past_state import cluster_at
 from ko_tui.backend.commands.history.queries import When
+from ko_tui.backend.commands.inventory.network_map import NetworkMap
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.database_log.times import parse_time
@@ -263,3 +267,8 @@ def test_when_obeys_cancel() -> None:
     cancel.cancel()
     with closing(open_model()) as session, pytest.raises(RequestCancelledError):
         When(("default/client", "default/server")).run(session, cancel)
+
+
+def test_the_map_of_the_past_is_not_compared_with_the_objects_of_today() -> None:
+    with closing(open_session(SessionOptions(demo=True))) as session:
+        assert NetworkMap().run(cluster_at(session, "2026-12-25T10:10:00")).ok

@@ -257,7 +257,7 @@ def _continues_outage(previous: StateChange, state: StateChange) -> bool:
 
 
 def _is_prompt_claim(previous: StateChange, state: StateChange) -> bool:
-    is_claim = state.comment.startswith(_NODE_WRITER) and previous.works is False
+    is_claim = state.comment.startswith(_NODE_WRITER) and not previous.works
     return is_claim and state.time - previous.time <= STARTUP_SECONDS
 
 

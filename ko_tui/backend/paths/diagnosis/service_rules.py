@@ -178,15 +178,9 @@ def no_endpoint_finding(service: Endpoint) -> Finding:
     return path_finding(problem, problem.verdict, "")
 
 
-def _stays_untranslated(trace: TracedPacket) -> bool:
-    """Return whether a packet misses the load balancer, and ovn-trace has not sent it to a given endpoint anyway."""
-    is_forced = trace.backend and trace.last_address() != trace.packet.ip_dst
-    return trace.misses_load_balancer and not is_forced
-
-
 def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a connection to a Service that no load balancer translates, and that no node can translate either."""
-    if not _stays_untranslated(trace):
+    if not trace.stays_untranslated:
         return None
     if STATELESS_ACTION in trace.flows.trace.actions:
         return verdict_finding(
@@ -208,7 +202,7 @@ def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
 
 def left_to_kube_proxy(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a connection to a Service that OVN passes on untranslated. A node may still translate it."""
-    if not _stays_untranslated(trace):
+    if not trace.stays_untranslated:
         return None
     return _not_balanced(_left_if_handed_over(trace), trace)
 

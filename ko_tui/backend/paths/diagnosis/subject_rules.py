@@ -34,7 +34,7 @@ def problems_in_flows(trace: TracedPacket, model: Model) -> Finding | None:
 def _is_never_translated(trace: TracedPacket) -> bool:
     """Return whether the flows take a packet for a Service neither to a load balancer nor to the proxy of a node."""
     blocks = filter(None, (stage.block for stage in trace.flows.stages))
-    return trace.misses_load_balancer and not any(block.outport.startswith(NODE_PORT) for block in blocks)
+    return trace.stays_untranslated and not any(block.outport.startswith(NODE_PORT) for block in blocks)
 
 
 def problems_beyond_flows(trace: TracedPacket, model: Model) -> Finding | None:

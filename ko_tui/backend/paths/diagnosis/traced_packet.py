@@ -177,6 +177,12 @@ class TracedPacket(Struct, frozen=True, dict=True):
         ends_early = self.goes_to_physical_network or self.flows.verdict is Verdict.DROPPED
         return not (ends_early and self.stays_on_switch)
 
+    @property
+    def stays_untranslated(self) -> bool:
+        """Whether the packet misses its load balancer, and ovn-trace has not sent it to a given endpoint anyway."""
+        is_forced = self.backend and self.last_address() != self.packet.ip_dst
+        return self.misses_load_balancer and not is_forced
+
     @cached_property
     def is_ordinary_request(self) -> bool:
         """Whether the packet is a request whose path is that of real traffic: direct, or through its load balancer."""
