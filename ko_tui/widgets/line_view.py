@@ -244,7 +244,7 @@ class LineView(ScrollView, can_focus=True):
 
     def action_shift(self, columns: int) -> None:
         # If all visible lines end left of the view, the right key must not move it back.
-        furthest = max(self.shift, _visible_width(self) - self.size.width)
+        furthest = max(self.shift, _visible_width(self) - self.scrollable_content_region.width)
         shift = max(0, min(self.shift + columns, furthest))
         if shift != self.shift:
             self.shift = shift
@@ -336,7 +336,7 @@ def _visible_width(view: LineView) -> int:
 def _keep_text_visible(view: LineView) -> None:
     """Scroll left if every visible line ends left of the view."""
     if view.shift and (widest := _visible_width(view)) <= view.shift:
-        view.shift = max(0, widest - view.size.width)
+        view.shift = max(0, widest - view.scrollable_content_region.width)
         view.refresh()
 
 

@@ -10,7 +10,9 @@ from contextlib import contextmanager
 import pytest
 
 from tests.lab.command_line import CommandLine
+from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import GATEWAY_NODE
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 POD, PORT, GATEWAY = "default/server", "server.default", "10.16.0.1"
@@ -150,3 +152,20 @@ def test_an_acl_that_was_made_by_hand_drops_dns(
     (dns,) = (check for check in json.loads(status.out)["connections"]["checks"] if check["target"] == "dns")
     assert status.status == exit_status
     assert 2 * dns[count] > dns["traced"]
+
+
+def test_a_gateway_node_without_its_bridge(running_lab: RunningLab, line: CommandLine) -> None:
+    lab, pod, outside = running_lab.cluster, "default/dhcp-pod", "203.0.113.1"
+    node = lab.node_place(GATEWAY_NODE)
+    setting = "external_ids:ovn-bridge-mappings"
+    mappings = node.run("ovs-vsctl", "get", "Open_vSwitch", ".", setting).stdout.strip()
+    assert lab.ping(pod, outside)
+    node.run("ovs-vsctl", "set", "Open_vSwitch", ".", f'{setting}=""')
+    try:
+        until(lambda: lab.unanswered(pod, outside), "the gateway to lose its network")
+        commands = (("why", pod), ("pods", f"~^{pod}$"), ("map",), ("trace", pod, outside), ("status",))
+        answers = [line(running_lab, *words, "--json") for words in commands]
+    finally:
+        node.run("ovs-vsctl", "set", "Open_vSwitch", ".", f"{setting}={mappings}")
+        until(lambda: lab.ping(pod, outside), "the gateway to work again")
+    assert [(answer.status, '"chassis.mapping"' in answer.out) for answer in answers] == [(1, True)] * 5

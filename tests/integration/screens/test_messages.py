@@ -176,7 +176,10 @@ async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) 
             await driven.settled()
             before = driven.text()
             await driven.press(*["right"] * 12)
-            assert driven.text().splitlines()[5:9] == before.splitlines()[5:9], line
+            if line == "status":  # its headline is too wide, and must not end under the scroll bar
+                assert driven.text().splitlines()[2].endswith("kube-ovn-worker2▐")
+            else:
+                assert driven.text().splitlines()[5:9] == before.splitlines()[5:9], line
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         await driven.press("R")
@@ -184,7 +187,7 @@ async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) 
         await driven.press(*["l"] * 60)
         view = driven.app.screen.list_view()
         widest = max(len(view.plain(index)) for index in range(view.page))
-        assert view.shift == widest - view.size.width > 0
+        assert view.shift == widest - view.scrollable_content_region.width > 0
         await driven.press("G")
         shown = driven.text().splitlines()[3 : 3 + view.page]
         assert any(text.strip() for text in shown), "the end of the text has shorter lines"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.model.checks import check_subjects
@@ -14,7 +16,6 @@ from ko_tui.backend.model.ports import SWITCH_PORTS, known_bindings
 from ko_tui.backend.model.state.northd import vlan_settings
 from ko_tui.backend.model.state.port_bindings import PortBindings
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, known_chassis, nodes_passed
@@ -48,6 +49,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
     )
     if is_retagged and (vlan := _vlan_id(source, model)) != str(port.tag):
         settings = vlan_settings(model.cluster, localnet, int(vlan) if vlan.isdecimal() else 0)
+        command = shlex.join(["kubectl", "ko", "nbctl", "set", SWITCH_PORTS, localnet, *settings])
         return verdict_finding(
             "other_vlan",
             Verdict.DROPPED,
@@ -57,7 +59,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
                 tag=port.tag,
                 vlan=vlan,
             ),
-            tr("Set it in OVN: {command}", command=nbctl_command("set", SWITCH_PORTS, localnet, *settings)),
+            tr("Set it in OVN: {command}", command=command),
         )
     if not node:
         return None

@@ -90,6 +90,8 @@ def trace_datapath(
     trace = tracer.run(ports, source_port)
     trace = replace(trace, passes=_with_names(cluster, trace.passes, result.explained))
     trace = _compare(trace, result.explained)
+    if result.diagnosis.of_packet.facts.get("is_inside_pod"):
+        return trace
     return replace(trace, sender_fault=_check_sender(cluster, result.plan, source_port))
 
 
