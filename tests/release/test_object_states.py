@@ -17,7 +17,8 @@ BROKEN = """
     subnet-new-overlap subnet-to-central-no-node underlay-new-missing-vlan vip-address-taken vlan-id-taken
     vpc-delete-in-use vpc-external-missing vpc-new-for-waiting-subnet new-physical-network
     attachment-delete provider-network-delete vpc-peering-one-side vpc-peering-no-prefix
-    hard-vpc-peering-one-side-removed
+    hard-vpc-peering-one-side-removed pod-names-a-missing-pool pod-names-a-missing-vip pod-new-address-taken
+    pod-address-out-of-range
 """
 
 
