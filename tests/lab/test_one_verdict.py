@@ -164,8 +164,9 @@ def test_a_gateway_node_without_its_bridge(running_lab: RunningLab, line: Comman
     try:
         until(lambda: lab.unanswered(pod, outside), "the gateway to lose its network")
         commands = (("why", pod), ("pods", f"~^{pod}$"), ("map",), ("trace", pod, outside), ("status",))
-        answers = [line(running_lab, *words, "--json") for words in commands]
+        underlay = (("why", "default/underlay"), ("pods", "~^default/underlay$"))
+        answers = [line(running_lab, *words, "--json") for words in (*commands, *underlay)]
     finally:
         node.run("ovs-vsctl", "set", "Open_vSwitch", ".", f"{setting}={mappings}")
         until(lambda: lab.ping(pod, outside), "the gateway to work again")
-    assert [(answer.status, '"chassis.mapping"' in answer.out) for answer in answers] == [(1, True)] * 5
+    assert [(answer.status, '"chassis.mapping"' in answer.out) for answer in answers] == [(1, True)] * 7

@@ -174,6 +174,11 @@ class Problem(Struct, frozen=True):
         return ()
 
     @property
+    def isolated_ports(self) -> Sequence[str]:
+        """The logical ports that lose their physical network because of it. Their pods show it."""
+        return ()
+
+    @property
     def awaits_address(self) -> str:
         """The node or pod that has this problem for as long as it gets no address, or ""."""
         return ""

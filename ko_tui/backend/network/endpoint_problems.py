@@ -25,7 +25,9 @@ class EndpointProblems:
                 self._by_name[problem.subject.name].append(problem)
             elif owner := problem.owner:
                 self._by_object[owner.kind, owner.path].append(problem)
-        self._of_gateways = [problem for problem in result.problems if problem.broken_translations]
+        self._external = [
+            problem for problem in result.problems if problem.broken_translations or problem.isolated_ports
+        ]
         self._of_node_ports: dict[tuple[str, str], list[Problem]] = defaultdict(list)  # by VPC and node
         for problem in result.problems:
             subject = problem.subject
@@ -45,7 +47,7 @@ class EndpointProblems:
     @property
     def names(self) -> set[str]:
         """The names of the endpoints, ports, objects and routers that have a problem."""
-        routers = (rule.router for problem in self._of_gateways for rule in problem.broken_translations)
+        routers = (rule.router for problem in self._external for rule in problem.broken_translations)
         return {*self._by_name, *routers, *(name for _, name in (*self._by_object, *self._of_node_ports))}
 
     def own(self, endpoint: Endpoint) -> Sequence[Problem]:
@@ -64,7 +66,7 @@ class EndpointProblems:
         return [*of_subnet, *self._by_object.get(("Node", endpoint.node), ())]
 
     def of_exits(self, endpoint: Endpoint) -> Sequence[Problem]:
-        """Return those that cut a pod off from its external gateway, or from its node.
+        """Return those that cut a pod off from its external gateway, its physical network or its node.
 
         Only overlay pods in the node's VPC use the node's port.
         """
@@ -72,8 +74,9 @@ class EndpointProblems:
             return ()
         problems = [
             problem
-            for problem in self._of_gateways
-            if any(rule.covers(endpoint) for rule in problem.broken_translations)
+            for problem in self._external
+            if endpoint.lsp in problem.isolated_ports
+            or any(rule.covers(endpoint) for rule in problem.broken_translations)
         ]
         if endpoint.kind == "pod" and not endpoint.vlan:
             problems += self._of_node_ports.get((endpoint.vpc, endpoint.node), ())

@@ -51,6 +51,11 @@ class NoBridgeMapping(Problem, frozen=True):
     )
     networks: tuple[str, ...]
     rules: Sequence[Translation] = ()
+    ports: Sequence[str] = ()
+
+    @property
+    def isolated_ports(self) -> Sequence[str]:
+        return self.ports
 
     @property
     def broken_translations(self) -> Sequence[Translation]:
@@ -112,7 +117,16 @@ def missing_mappings(model: Model, node: NodeSubject, networks: Iterable[str]) -
         and (missing := set(networks) - chassis.bridges.keys())
     ):
         rules = read_or((), _translations_to, model, node.name, missing)
-        yield NoBridgeMapping(node, tuple(sorted(missing)), rules)
+        yield NoBridgeMapping(node, tuple(sorted(missing)), rules, _ports_on(model, chassis.uuid, missing))
+
+
+def _ports_on(model: Model, chassis: str, networks: set[str]) -> Sequence[str]:
+    """Return the ports of a chassis whose switches are on some physical networks."""
+    bindings = all_bindings(model)
+    own = (port.name for port in bindings.ports.values() if port.chassis == chassis)
+    return tuple(
+        sorted(name for name in own if bindings.networks.get(bindings.localnet_of(name)) in networks)
+    )
 
 
 def _translations_to(model: Model, node: str, networks: set[str]) -> Sequence[Translation]:
