@@ -31,8 +31,8 @@ BY_RELEASE  := tests/lab/ovn_tools/test_invalid_values.py tests/release/test_fau
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 
-.PHONY: demo test test-integration test-lab test-release record record-cases lint format translations bench lab differential faults binary \
-	plugin docs pictures screenshots snapshot-demo packages clean
+.PHONY: demo test test-integration test-lab test-release record record-cases lint format translations bench lab differential faults generated-faults \
+	binary plugin docs pictures screenshots snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), and the demo has faults on purpose.
 ## make demo: open ko-tui on the bundled snapshot (no cluster, no root, no OVN); ARGS=status: run a command on it
@@ -114,6 +114,12 @@ differential: $(STAMP)
 faults: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.support.faults $(if $(KERNEL),--kernel) $(ARGS)
+
+## make generated-faults N=300 SEED=1: change random things in the lab, and compare ko-tui trace with real connections
+## (ARGS='--only 7 12' replays states of that seed)
+generated-faults: $(STAMP)
+	@./tests/install-packages
+	@$(BIN)/python -m tests.support.generated_faults $(N) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 ## make binary: build dist/ko-tui, a single executable that needs no Python; make plugin: also package it for krew
 binary plugin: $(STAMP)

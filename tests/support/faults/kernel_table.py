@@ -53,7 +53,7 @@ _KEYS = {
     "a VPN sidecar takes the route to the DNS Service": "follow.by_another_interface",
     "replies to a node are larger than the MTU of ovn0": "follow.ovn0_mtu",
     "packets from outside are larger than the pod's MTU": "follow.sender_mtu",
-    "kube-proxy drops replies that return by another node": "follow.not_masqueraded",
+    "kube-proxy drops replies that return by another node": "follow.iptables_rule",
     "a flow is older than the rule that masquerades it": "follow.not_masqueraded",
     "tunnel packets leave with a second address of the node": "follow.tunnel_source",
     "an accepted VPN route takes the replies to a node": "follow.tunnel_other_device",
@@ -76,16 +76,10 @@ _KEYS = {
 }
 
 # follow finds neither place nor cause here, since it does not watch the node that drops the replies.
-_NOT_FOUND = "kube-proxy drops replies that return by another node"
-
-
-def _with_expected_answer(fault: Fault) -> Fault:
-    fault = replace(fault, key=_KEYS[fault.name])
-    return replace(fault, node="", layer="", cause="another node") if fault.name == _NOT_FOUND else fault
-
+KNOWN_MISS = "kube-proxy drops replies that return by another node"
 
 FAULTS = tuple(
-    _with_expected_answer(fault)
+    replace(fault, key=_KEYS[fault.name])
     for fault in (
         *kernel_port_faults.FAULTS,
         *kernel_node_faults.FAULTS,

@@ -188,6 +188,12 @@ class Lab:
         """The network namespace of a node or a pod (by ``ns/name``)."""
         return f"kl{self.id}-{name.replace('/', '.')}"
 
+    @property
+    def servers(self) -> Servers:
+        """The sockets that the pods listen on."""
+        assert self._servers is not None, "the lab does not run"
+        return self._servers
+
     def place(self, name: str) -> Place:
         return self.places[name]
 

@@ -44,7 +44,7 @@ def add(t: Transaction) -> None:
             if s.name != "join":
                 _subnet_on_node(t, s, node)
     for policy in POLICIES:
-        _network_policy(t, policy)
+        network_policy(t, policy)
     if SECURITY_GROUPS:
         _group(
             t,
@@ -126,7 +126,7 @@ def _subnet_on_node(t: Transaction, s: Subnet, node: Node) -> None:
         _route(t, 29000, match, (hop,), subnet=s.name, node=node.name)
 
 
-def _network_policy(t: Transaction, policy: NetworkPolicy) -> None:
+def network_policy(t: Transaction, policy: NetworkPolicy) -> None:
     """Incoming traffic alone: what the policy names, the gateway of the subnet, and nothing else."""
     group, key = f"{policy.name}.{policy.namespace}", f"{policy.namespace}/{policy.name}"
     pods = selected(policy.namespace, policy.pods)

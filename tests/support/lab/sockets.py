@@ -92,8 +92,15 @@ class Servers:
         """Close the sockets of a pod (``ns/name``)."""
         for key in list(self._selector.get_map().values()):
             if key.data is not None and key.data.pod == pod:
-                self._selector.unregister(key.fileobj)
-                key.fileobj.close()  # type: ignore[union-attr]
+                self.close(key.data)
+
+    def close(self, listener: Listener) -> bool:
+        """Close the sockets of one port, and return whether it was open."""
+        keys = [key for key in list(self._selector.get_map().values()) if key.data == listener]
+        for key in keys:
+            self._selector.unregister(key.fileobj)
+            key.fileobj.close()  # type: ignore[union-attr]
+        return bool(keys)
 
     def stop(self) -> None:
         if self._thread is not None:
@@ -137,10 +144,13 @@ class Servers:
 
 
 def _listening(listener: Listener) -> socket.socket:
-    made = socket.socket(socket.AF_INET6, _KINDS[listener.protocol])
-    made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+    made = socket.socket(
+        socket.AF_INET6 if ":" in listener.address else socket.AF_INET, _KINDS[listener.protocol]
+    )
+    if made.family == socket.AF_INET6:
+        made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
     made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    made.bind(("::", listener.port))
+    made.bind((listener.address, listener.port))
     if listener.protocol == "TCP":
         made.listen()
     made.setblocking(False)

@@ -357,6 +357,7 @@ class Listener:
     pod: str
     protocol: Literal["TCP", "UDP"]
     port: int
+    address: str = "::"
 
 
 LISTENERS = (

@@ -1,0 +1,151 @@
+"""Changes of Kubernetes objects. No controller runs in this lab, so each change also writes its rows."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import replace
+from typing import Any
+
+from tests.support.generated_faults.change import Change, Draw, shell
+from tests.support.generated_faults.connections import DNS, WEB
+from tests.support.generated_faults.databases import endpoint, northbound
+from tests.support.generated_faults.network import nat_command
+from tests.support.lab import northbound_rules
+from tests.support.lab.objects.services import slice_name
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import NODES, NetworkPolicy, Service, pod
+from tests.support.lab.transaction import Transaction, kube_ovn
+
+Object = dict[str, Any]
+
+
+def _together(text: str, parts: list[Change], *names: str) -> Change:
+    def apply(lab: RunningLab, stack: ExitStack) -> None:
+        for part in parts:
+            part.apply(lab, stack)
+
+    return Change(text, apply, names)
+
+
+def _edit(kind: str, name: str, namespace: str, edit: Callable[[Object], None]) -> Change:
+    def apply(lab: RunningLab, stack: ExitStack) -> None:
+        before = lab.get(kind, name, namespace)
+        del before["metadata"]["resourceVersion"]
+        lab.patch(kind, name, namespace, edit)
+        stack.callback(lab.patch, kind, name, namespace, lambda _: before)
+
+    return Change(f"edit {kind} {name}", apply, (name,))
+
+
+def _append(kind: str, name: str, field: str, entry: Object, rows: Transaction) -> Change:
+    edit = _edit(kind, name, "", lambda item: item["spec"].setdefault(field, []).append(entry))
+    parts = [edit, northbound(shlex.join(rows.argv()))]
+    return _together(f"{kind} {name}: add {entry} to {field}", parts, f"{kind} {name}", field)
+
+
+def _subnet_acl(draw: Draw) -> Change:
+    name, rows = draw.subnet.name, Transaction()
+    entry = {
+        "direction": draw.one("from-lport", "to-lport"),
+        "priority": draw.number(1000, 1999),
+        "match": draw.ovn_match(),
+        "action": draw.one("drop", "reject", "allow-related"),
+    }
+    rows.create(
+        "ACL", ("Logical_Switch", name, "acls"), **entry, external_ids=kube_ovn(parent=name, subnet=name)
+    )
+    return _append("Subnet", name, "acls", entry, rows)
+
+
+def _policy_route(draw: Draw) -> Change:
+    name, rows = draw.subnet.vpc, Transaction()
+    entry = {"priority": draw.number(29100, 32700), "match": draw.ovn_match(), "action": "drop"}
+    rows.create(
+        "Logical_Router_Policy", ("Logical_Router", name, "policies"), **entry, external_ids=kube_ovn()
+    )
+    return _append("Vpc", name, "policyRoutes", entry, rows)
+
+
+def _network_policy(draw: Draw) -> Change:
+    name, namespace = f"policy{draw.number(10, 9999)}", draw.pod.namespace
+    peers = draw.one({}, {"app": "web"}, {"app": "server"}, {"role": "client"})
+    protocol = "TCP" if draw.protocol == "tcp" else "UDP"
+    policy = NetworkPolicy(name, namespace, draw.pod.labels, "default", peers, protocol, draw.port)
+    rows = Transaction()
+    northbound_rules.network_policy(rows, policy)
+
+    def apply(lab: RunningLab, stack: ExitStack) -> None:
+        item = lab.get("NetworkPolicy", "np1", "prod") | {"metadata": {"name": name, "namespace": namespace}}
+        item["spec"]["podSelector"] = {"matchLabels": policy.pods}
+        item["spec"]["ingress"][0]["from"][0]["podSelector"] = {"matchLabels": peers}
+        item["spec"]["ingress"][0]["ports"] = [{"protocol": protocol, "port": policy.port}]
+        kind = lab.server.catalogue.of("NetworkPolicy")
+        lab.server.store.create(kind, item)
+        stack.callback(lab.server.store.delete, kind, namespace, name)
+        northbound(shlex.join(rows.argv())).apply(lab, stack)
+
+    return Change(f"create {policy}", apply, (name,))
+
+
+def _target_port(draw: Draw) -> Change:
+    number = draw.number(8001, 8079)
+    service = replace(draw.service, ports=(replace(draw.service.ports[0], target=number),))
+    parts = _service_parts(service)
+    return _together(
+        f"Service {service.name}: targetPort {number}", parts, str(number), "target.?Port|listen"
+    )
+
+
+def _ready_endpoints(draw: Draw) -> Change:
+    ready = tuple(draw.random.sample(draw.service.backends, draw.number(0, 1)))
+    service = replace(draw.service, backends=ready)
+    text = f"Service {service.name}: the ready endpoints are {ready}"
+    return _together(text, _service_parts(service), service.name, "no (ready )?endpoint|ready")
+
+
+def _service_parts(service: Service) -> list[Change]:
+    """Return the changes of a Service's first port in its object, its slices, its VIPs and the nodes' rules."""
+    port = service.ports[0]
+    balancer = f"Load_Balancer cluster-{port.protocol.lower()}-loadbalancer"
+
+    def edit_service(item: Object) -> None:
+        item["spec"]["ports"][0]["targetPort"] = port.target
+
+    def edit_slice(item: Object) -> None:
+        item["ports"][0]["port"] = port.target
+        for each in item["endpoints"]:
+            is_ready = f"{service.namespace}/{each['targetRef']['name']}" in service.backends
+            each["conditions"] |= {"ready": is_ready, "serving": is_ready}
+
+    parts, commands = [_edit("Service", service.name, service.namespace, edit_service)], []
+    for index, family in enumerate(("IPv4", "IPv6")):
+        parts.append(_edit("EndpointSlice", slice_name(service.name, family), service.namespace, edit_slice))
+        vip = endpoint(service.ips[index], port.port)
+        backends = ",".join(endpoint(pod(key).ips[index], port.target) for key in service.backends)
+        commands.append(
+            f'set {balancer} \'vips:"{vip}"="{backends}"\''
+            if backends
+            else f"remove {balancer} vips '\"{vip}\"'"
+        )
+    rules = nat_command([service if each.name == service.name else each for each in (DNS, WEB)])
+    return [*parts, northbound(" -- ".join(commands)), *(shell(n.name, rules, nat_command()) for n in NODES)]
+
+
+def _metadata(draw: Draw) -> Change:
+    kind, name, namespace = draw.one(("Pod", draw.pod.name, draw.pod.namespace), ("Node", draw.node.name, ""))
+    field, team = draw.one("labels", "annotations"), f"team{draw.number(1, 99)}"
+    edit = _edit(kind, name, namespace, lambda item: item["metadata"].setdefault(field, {}).update(team=team))
+    return _together(f"{kind} {name}: add team={team} to {field}", [edit], team)
+
+
+OBJECTS = (
+    _subnet_acl,
+    _policy_route,
+    _network_policy,
+    _network_policy,
+    _target_port,
+    _ready_endpoints,
+    _metadata,
+)
