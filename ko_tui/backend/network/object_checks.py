@@ -6,7 +6,7 @@ from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.network.gateways import bfd, bgp, nat, routes, subnet_gateways, vips
-from ko_tui.backend.network.objects import deletions, events, readiness, references
+from ko_tui.backend.network.objects import deletions, events, ignored, readiness, references
 from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
 from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints
 from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests, vpcs
@@ -20,6 +20,7 @@ __all__ = [
     "deletions",
     "health_check_sources",
     "held_back",
+    "ignored",
     "ip_objects",
     "load_balancer_pods",
     "lost_endpoints",

@@ -12,6 +12,7 @@ from ko_tui.backend.network.services.health_checks import Offline
 from ko_tui.backend.network.services.load_balancer_pods import NoExternalAddress
 from ko_tui.backend.network.services.lost_endpoints import SelectorChanged
 from tests.support.changed_rows import ChangedCluster
+from tests.support.examples.objects import set_flag
 from tests.support.problem_examples import Example
 
 WEB = "default/web"
@@ -28,14 +29,11 @@ def change_selector(cluster: ChangedCluster) -> None:
 
 
 def request_load_balancer(cluster: ChangedCluster) -> None:
-    def enable(deployment: dict[str, Any]) -> None:
-        deployment["spec"]["template"]["spec"]["containers"][0]["args"].append("--enable-lb-svc=true")
-
     def request(service: dict[str, Any]) -> None:
         service["spec"]["type"] = "LoadBalancer"
         service["metadata"]["annotations"] = {"ovn.kubernetes.io/attachmentprovider": "lb.default"}
 
-    cluster.edit_object("Deployment", "kube-system/kube-ovn-controller", enable)
+    set_flag(cluster, "--enable-lb-svc=true")
     cluster.edit_object("Service", WEB, request)
 
 

@@ -63,6 +63,11 @@ class Draw:
         self.protocol = self.one(*[connection.protocol] * 4, "tcp", "udp")
         self.port = self.one(connection.port, *[connection.server_port] * 3, self.number(1024, 9000))
 
+    @property
+    def pod_pattern(self) -> str:
+        """Matches the name or an address of the pod."""
+        return "|".join((self.pod.name, *self.pod.ips))
+
     def one(self, *choices: T) -> T:
         return self.random.choice(choices)
 

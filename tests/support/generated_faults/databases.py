@@ -84,7 +84,7 @@ def _switch_port(draw: Draw) -> Change:
         (f"lsp-set-options {pod.lsp} requested-chassis={draw.one(*NODES).chassis}", "requested.chassis"),
         (f"pg-set-ports ovn.sg.kubeovn_deny_all db-0.prod {pod.lsp}", "deny.all|kubeovn_deny_all"),
     )
-    return northbound(command, pod.name, thing)
+    return northbound(command, draw.pod_pattern, thing)
 
 
 def _router_port(draw: Draw) -> Change:
@@ -176,7 +176,7 @@ def _port_binding(draw: Draw) -> Change:
     row = draw.one({"tunnel_key": draw.number(500, 900)}, {"port_security": draw.mac()})
     action = draw.one({"op": "delete"}, {"op": "update", "row": row})
     operation = {**action, "table": "Port_Binding", "where": [["logical_port", "==", draw.pod.lsp]]}
-    return _southbound(operation, draw.pod.name, "port.binding|port.security|northd.*paused")
+    return _southbound(operation, draw.pod_pattern, "port.binding|port.security|northd.*paused")
 
 
 NORTHBOUND = (_acl, _acl, _switch_port, _switch_port, _router_port, _routing, _routing, _load_balancer)

@@ -19,6 +19,7 @@ from tests.support.lab.topology import NODES, NetworkPolicy, Service, pod
 from tests.support.lab.transaction import Transaction, kube_ovn
 
 Object = dict[str, Any]
+_ENTRIES = {"acls": r"acls|ACL \d+ of", "policyRoutes": r"policyRoutes|Policy route \d+ of"}
 
 
 def _together(text: str, parts: list[Change], *names: str) -> Change:
@@ -42,7 +43,7 @@ def _edit(kind: str, name: str, namespace: str, edit: Callable[[Object], None]) 
 def _append(kind: str, name: str, field: str, entry: Object, rows: Transaction) -> Change:
     edit = _edit(kind, name, "", lambda item: item["spec"].setdefault(field, []).append(entry))
     parts = [edit, northbound(shlex.join(rows.argv()))]
-    return _together(f"{kind} {name}: add {entry} to {field}", parts, f"{kind} {name}", field)
+    return _together(f"{kind} {name}: add {entry} to {field}", parts, f"{kind} {name}", _ENTRIES[field])
 
 
 def _subnet_acl(draw: Draw) -> Change:

@@ -26,7 +26,7 @@ _TARGETS_OVN_CENTRAL = regex(r"(?:(?!kubectl ).)*?\bovn-central\b")
 _PROGRAM_AT_START = regex(r"^(?:kubectl|ko-tui)(?= )")
 # Commands within a sentence; "kubectl ko" and "ko-tui" alone are only names there.
 _PROGRAM_IN_SENTENCE = regex(
-    r"\bkubectl(?= (?:delete|describe|edit|exec|get|label|logs|rollout|scale) )"
+    r"\bkubectl(?= (?:annotate|auth|delete|describe|edit|exec|get|label|logs|patch|rollout|scale) )"
     rf"|\bko-tui(?= (?:--allow-write|{'|'.join(QUERIES)})\b)"
 )
 

@@ -45,6 +45,7 @@ class FailedPodConnection(Struct, frozen=True):
     is_partial: bool = False
     ends: Sequence[Endpoint] = ()
     problem: Problem | None = None
+    advice: str = ""  # if a trace would not show more
 
     @property
     def packet(self) -> dict[str, Any]:

@@ -15,7 +15,6 @@ from ko_tui.backend.commands.status.connections import (
     Target,
 )
 from ko_tui.backend.commands.status.model import CONNECTIONS, Health
-from ko_tui.backend.commands.status.tracing import NO_VPC_DNS
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -154,7 +153,7 @@ def _finding(failures: Sequence[FailedPodConnection], root: Finding | None, outa
         CLUSTER_KEYS[first.target],
         _title(first, len(pods), targets),
         tr("{pods}. For {pod}: {why}", **facts) if len(pods) > 1 else first.why,
-        next_step=tr(_advice(first), **first.packet),
+        next_step=first.advice or tr(_advice(first), **first.packet),
         object=first.pod,
         facts=plain_facts(facts),
         cause=first.cause,
@@ -175,8 +174,6 @@ def _title(first: FailedPodConnection, pods: int, targets: Sequence[Target]) -> 
 
 
 def _advice(failure: FailedPodConnection) -> str:
-    if failure.reason == NO_VPC_DNS:
-        return N_("Check the ConfigMap vpc-dns-config, and the log of kube-ovn-controller for this VpcDns.")
     if failure.target == "gateway":
         return N_("See where the packets are lost: ko-tui trace {pod} {destination} icmp")
     return N_("See where the packets are lost: ko-tui trace {pod} {destination} {protocol} {port}")
@@ -196,20 +193,17 @@ def pod_state(failure: FailedPodConnection) -> Finding | None:
     next_hop = cause.detail.rpartition(" via ")[2] if failure.reason == "misrouted" else ""
     facts = {"why": failure.why, "hop": next_hop, "name": cause.path, **failure.packet}
     severity, title = _dns_state(failure, next_hop) if failure.target == "dns" else _other_state(failure)
-    lacks_vpc_dns = failure.reason == NO_VPC_DNS
     return Finding(
         severity,
         POD_KEYS[failure.target],
         tr(title, **facts),
-        "" if lacks_vpc_dns or "{why}" in title else failure.why,
-        next_step=tr(_advice(failure) if lacks_vpc_dns else _POD_ADVICE[failure.target], **facts),
+        "" if "{why}" in title else failure.why,
+        next_step=failure.advice or tr(_POD_ADVICE[failure.target], **facts),
         facts=plain_facts(facts),
     )
 
 
 def _dns_state(failure: FailedPodConnection, next_hop: str) -> tuple[Severity, str]:
-    if failure.reason == NO_VPC_DNS:
-        return Severity.CRITICAL, N_("its DNS is not running: VpcDns {name} has no Service")
     if failure.is_partial and failure.is_intended:
         return Severity.INFO, N_("some of its DNS servers are blocked by {name}")
     if failure.is_partial:

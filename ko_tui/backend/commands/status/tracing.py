@@ -28,7 +28,9 @@ from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.node_limit import MAX_NODES
 from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.controller_flags import disabling_flag
 from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.paths.reach.classes import has_own_port
 from ko_tui.backend.paths.reach.intent import SWITCH_LB_RULE, is_blocked_by_policy
@@ -128,10 +130,20 @@ class _Targets:
             if (service := services.get(f"{_VPC_DNS}{name}")) is not None:
                 yield self._trace("dns", service, Protocol.UDP, 53, clients)
                 continue
-            why = tr("VpcDns {name} has no Service.", name=name)
+            why, advice = self._why_no_service(name)
             cause = ObjectRef("VpcDns", name)
-            failures = [FailedPodConnection(pod.key, "dns", NO_VPC_DNS, why, cause) for pod in clients]
+            failures = [
+                FailedPodConnection(pod.key, "dns", NO_VPC_DNS, why, cause, advice=advice) for pod in clients
+            ]
             yield TargetCheck("dns", len(clients), failures=failures)
+
+    def _why_no_service(self, name: str) -> tuple[str, str]:
+        """Return why a VpcDns has no Service, and what to do."""
+        if flag := disabling_flag(controller_flags(self._cluster), VpcDns.kind):
+            why = tr(Ignored.title, kind=VpcDns.kind, name=name, flag=flag)
+            return why, tr(Ignored.advice, flag=flag, namespace=self._cluster.namespace)
+        advice = tr("Check the ConfigMap vpc-dns-config, and the log of kube-ovn-controller for this VpcDns.")
+        return tr("VpcDns {name} has no Service.", name=name), advice
 
     def _trace(
         self, target: Target, destination: Endpoint, protocol: Protocol, port: int, pods: Sequence[Endpoint]

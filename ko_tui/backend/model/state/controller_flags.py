@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.kinds.containers import Container
+from ko_tui.i18n import N_
 from ko_tui.util.regex import regex
 
 # The spellings of Go's strconv.ParseBool.
@@ -54,6 +55,40 @@ class ControllerFlags(Struct, frozen=True, rename="kebab"):
 _FIELDS = {field.encode_name: field for field in msgspec.structs.fields(ControllerFlags)}
 _UNKNOWN = {field.name: None for field in _FIELDS.values() if field.type is not str}
 UNKNOWN_FLAGS = msgspec.structs.replace(ControllerFlags(), **_UNKNOWN)
+
+
+class Feature(Struct, frozen=True):
+    """A ``kind``, or one ``annotation`` of it, that the controller ignores unless a ``flag`` is true."""
+
+    flag: str
+    kind: str
+    annotation: str = ""
+
+    def is_off(self, flags: ControllerFlags) -> bool:
+        return getattr(flags, _FIELDS[self.flag].name) is False
+
+
+FEATURES = (
+    Feature("enable-lb", "VpcDns"),
+    Feature("enable-lb", "SwitchLBRule"),
+    Feature("enable-lb", "Service", "ovn.kubernetes.io/attachmentprovider"),
+    Feature("enable-lb-svc", "Service", "ovn.kubernetes.io/attachmentprovider"),
+    Feature("enable-np", "NetworkPolicy"),
+    Feature("enable-anp", "AdminNetworkPolicy"),
+    Feature("enable-anp", "BaselineAdminNetworkPolicy"),
+    Feature("enable-anp", "ClusterNetworkPolicy"),
+    Feature("enable-eip-snat", "Pod", "ovn.kubernetes.io/eip"),
+    Feature("enable-eip-snat", "Pod", "ovn.kubernetes.io/snat"),
+)
+SET_FLAG = N_(
+    "Set --{flag}=true in Kube-OVN's chart, or directly: kubectl edit -n {namespace} deployment kube-ovn-controller"
+)
+
+
+def disabling_flag(flags: ControllerFlags, kind: str) -> str:
+    """Return the flag, such as ``enable-lb``, for whose lack the controller ignores a whole kind; otherwise ""."""
+    of_kind = (feature for feature in FEATURES if feature.kind == kind and not feature.annotation)
+    return next((feature.flag for feature in of_kind if feature.is_off(flags)), "")
 
 
 def parse_flags(container: Container) -> ControllerFlags:

@@ -18,6 +18,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.controller_flags import disabling_flag
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.links import ObjectLink, broken_link, links_of
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem, ObjectStatus, kubectl_command
@@ -96,7 +97,11 @@ def is_unready(model: Model, item: TypedObject) -> bool:
 @ObjectStatus.check_kinds(*CHECKED_KINDS.values())
 def check_ready(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
     """Check that an object is ready. If it is not, give the best reason that the other objects show."""
-    if not is_unready(model, item) or _fails_with_nodes(model, item):
+    if (
+        not is_unready(model, item)
+        or _fails_with_nodes(model, item)
+        or disabling_flag(model.flags, item.kind)
+    ):
         return
     reason = item.unready_reason or tr("its status gives no reason")
     problem: Unready

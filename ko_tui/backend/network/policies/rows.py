@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.state.controller_flags import ControllerFlags
+from ko_tui.backend.model.state.controller_flags import ControllerFlags, disabling_flag
 from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
 from ko_tui.backend.network.policies.policy import Action, PolicyPort
 from ko_tui.i18n import tr
@@ -72,11 +72,10 @@ def why_ignored(flags: ControllerFlags, kind: str, release: tuple[int, int]) -> 
         return tr(
             "{kind} needs Kube-OVN {release} or later.", kind=kind, release="{}.{}".format(*first_release)
         )
-    if kind == "NetworkPolicy" and flags.enable_np is False:
+    flag = disabling_flag(flags, kind)
+    if flag == "enable-np":
         return tr("It runs with --enable-np=false. Another network plugin may enforce the policy.")
-    if kind in _FIRST_RELEASES and flags.enable_anp is False:
-        return tr("Start it with --enable-anp=true.")
-    return ""
+    return tr("Start it with --{flag}=true.", flag=flag) if flag else ""
 
 
 def port_match(port: PolicyPort) -> str:

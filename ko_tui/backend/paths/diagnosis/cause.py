@@ -339,7 +339,7 @@ class _CauseSearch(Struct, frozen=True):
         """Return the route or policy that chose ``hop``. "" is any next hop that leads past the receiver's subnet."""
         for step in reversed(self.trace.flows.stages):
             stage = step.stage
-            chosen = _chosen_hop(stage)
+            chosen = chosen_hop(stage)
             if not chosen or hop not in ("", chosen):
                 continue
             if stage.name == "lr_in_policy":
@@ -451,7 +451,7 @@ def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str
     return cluster.cache.get("pod-labels", read_all, max_age=MAX_AGE).value.get(pod.uid, {})
 
 
-def _chosen_hop(stage: Stage) -> str:
+def chosen_hop(stage: Stage) -> str:
     """Return the next hop that a route or a router policy sets; "" for other flows."""
     if stage.name not in ("lr_in_ip_routing", "lr_in_policy"):
         return ""

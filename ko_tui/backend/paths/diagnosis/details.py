@@ -16,6 +16,7 @@ from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.state.static_routes import UnusedRoute, ignored_routes
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.paths.diagnosis.cause import find_cause
+from ko_tui.backend.paths.diagnosis.field_to_change import field_to_change
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import next_step, steps_by_flows
 from ko_tui.backend.paths.diagnosis.routing_subjects import routing_difference
@@ -26,6 +27,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 
 TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway node is missing in a trace
+_LISTINGS = frozenset({"acl", "own_hop", "policy", "private_subnet", "route"})  # the keys of next steps
 
 
 def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str] = ()) -> Diagnosis:
@@ -45,6 +47,9 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
     with noting_unread(unread, N_("Kube-OVN objects")):
         difference = routing_difference(trace, model, decision)
     steps = _next_steps(trace, model, decision)
+    if difference is None:
+        with noting_unread(unread, N_("Kube-OVN objects")):
+            cause, steps = _with_field(field_to_change(trace, model, decision, cause), cause, steps)
     if drift is not None:
         steps = [NextStep(drift.key, drift.next_step), *steps]
     if drift is not None and decision.is_by_flows and not decision.arrives:
@@ -65,6 +70,19 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
     )
     causes = (cause,) if cause is not None and cause.title else ()
     return Diagnosis(findings, causes, tuple(with_cluster_options(step, model) for step in steps), difference)
+
+
+def _with_field(
+    field: Finding | None, cause: Finding | None, steps: list[NextStep]
+) -> tuple[Finding | None, list[NextStep]]:
+    """Return the cause and the steps with the field to change, in place of the steps that only look for it."""
+    if field is None:
+        return cause, steps
+    cause = cause and replace(cause, cause=field.cause, facts={**cause.facts, **field.facts})
+    return cause, [
+        NextStep(field.key, field.next_step),
+        *(step for step in steps if step.key not in _LISTINGS),
+    ]
 
 
 def with_cluster_options(step: NextStep, model: Model) -> NextStep:

@@ -115,6 +115,26 @@ def _looping_router(trace: TracedPacket, model: Model) -> str:
     return router_with_own_next_hop(trace, model)
 
 
+def no_route_in_vpc(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet for which a custom VPC has no route but the fallback."""
+    router = _looping_router(trace, model)
+    if not router or not takes_fallback_route(trace, model):
+        return None
+    title = tr("Vpc {router} has no route to {address}.", router=router, address=trace.last_address())
+    return verdict_finding("no_route", Verdict.DROPPED, title)
+
+
+def takes_fallback_route(trace: TracedPacket, model: Model) -> bool:
+    """Return whether the packet ends at the source route that leads each subnet of a custom VPC to its own gateway."""
+    router = router_with_own_next_hop(trace, model) if trace.unresolved_hop else ""
+    if router in ("", model.flags.cluster_router) or rerouting_policy(trace, router):
+        return False
+    routes = [step.stage for step in trace.flows.stages if step.stage.name == "lr_in_ip_routing"]
+    return bool(routes) and any(
+        f".src == {cidr}" in routes[-1].match for cidr in trace.source.cidr.split(",")
+    )
+
+
 def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a next hop that is an address of the router itself.
 
@@ -209,8 +229,9 @@ def _why_not_in_group(trace: TracedPacket, model: Model, router: str, group: str
             node=source.node,
         ),
         tr(
-            "Restart kube-ovn-controller, which writes the port group: kubectl rollout restart -n kube-system"
-            " deployment kube-ovn-controller"
+            "Restart kube-ovn-controller, which writes the port group: kubectl rollout restart -n {namespace}"
+            " deployment kube-ovn-controller",
+            namespace=model.namespace,
         ),
     )
 

@@ -163,8 +163,12 @@ class ExpectedRows(NamedTuple):
 def expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
     """Return the rows that an object should have; None if it is absent, in deletion or not ready."""
     item = stable_object(model, KINDS[kind], key)
-    if item is None or item.metadata.deletion_timestamp:
-        return None
+    return None if item is None or item.metadata.deletion_timestamp else written_rows(model, item)
+
+
+def written_rows(model: Model, item: TypedObject) -> ExpectedRows | None:
+    """Return the rows that the controller would write for an object; None if it has not accepted it."""
+    kind = item.kind
     work = Expectation(model, item)
     name = _router_name(work, item)
     if not is_managed_vpc(model, name):

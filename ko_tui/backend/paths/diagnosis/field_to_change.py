@@ -1,0 +1,97 @@
+"""Find the field, annotation or flag behind the row that loses a packet, or behind the absence of a row."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.controller_flags import SET_FLAG
+from ko_tui.backend.network.objects.subject import kubectl_command
+from ko_tui.backend.paths.diagnosis.cause import chosen_hop
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.diagnosis.route_rules import takes_fallback_route
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
+
+FIELD = "field"  # the key of the finding, and of its next step
+_DROPPING_CAUSES = frozenset({"router_policy", "discard_route", "subnet_acl", "private_subnet"})
+_WRONG_WAY = frozenset({"own_hop", "unowned_address", "rerouted_out", "routed_out"})
+_COMES_FROM = N_("The deciding rule comes from {field} of {kind} {name}. To change it: {command}")
+
+
+def field_to_change(
+    trace: TracedPacket, model: Model, decision: Diagnosis, cause: Finding | None
+) -> Finding | None:
+    """Return a finding with the object as its ``cause``, the fact ``field``, and a next step. Raises KoError."""
+    key = decision.of_packet.key
+    if model.cluster.is_past:
+        return None
+    if key == "not_balanced" and decision.verdict is Verdict.DROPPED:
+        return _missing_balancer(trace, model)
+    if key == "no_route" or (decision.is_by_flows and takes_fallback_route(trace, model)):
+        return _missing_route(trace, model)
+    step = _deciding_stage(trace, key, cause.key if cause else "")
+    return _origin(trace, model, step) if step else None
+
+
+def _deciding_stage(trace: TracedPacket, reason: str, cause: str) -> ExplainedStage | None:
+    """Return the stage that drops the packet, or the last one that sends it the wrong way."""
+    stages = reversed(trace.flows.stages)
+    if cause in _DROPPING_CAUSES and trace.outcome:
+        return next((step for step in stages if step.stage is trace.outcome.decided), None)
+    if cause == "route" or reason in _WRONG_WAY:
+        return next(
+            (step for step in stages if chosen_hop(step.stage) or translates_destination(step.stage)), None
+        )
+    return None
+
+
+def _origin(trace: TracedPacket, model: Model, step: ExplainedStage) -> Finding | None:
+    from ko_tui.backend.network.origins import origin_of  # loads all writers
+
+    cookie = step.stage.uuid
+    row = flow_objects(model.cluster, [cookie]).get(cookie) if cookie else None
+    pod = trace.source.pod_key if trace.source.kind in WORKLOAD_KINDS else ""
+    origin = origin_of(model, row, step.datapath, pod) if row else None
+    return _edit(_COMES_FROM, origin.owner, ", ".join(origin.fields)) if origin and origin.fields else None
+
+
+def _missing_route(trace: TracedPacket, model: Model) -> Finding | None:
+    """Return the route that the Vpc has for the destination without effect, or else the list that lacks one."""
+    vpc = model.object(Vpc, trace.outcome.datapath) if trace.outcome else None
+    if vpc is None:
+        return None
+    owner = ObjectRef("Vpc", vpc.name)
+    address = trace.last_address() or trace.packet.ip_dst
+    for index, route in enumerate(vpc.spec.static_routes):
+        if route.policy != "policySrc" and in_networks(address, route.cidr):
+            advice = N_(
+                "{field} of {kind} {name} is not used. Check its nextHopIP, routeTable and bfdId: {command}"
+            )
+            return _edit(advice, owner, f"spec.staticRoutes[{index}]")
+    if trace.destination.vpc == vpc.name and trace.destination.lsp:  # its subnet should be connected
+        return None
+    return _edit(N_("Add a route to {field} of {kind} {name}: {command}"), owner, "spec.staticRoutes")
+
+
+def _missing_balancer(trace: TracedPacket, model: Model) -> Finding | None:
+    if model.flags.enable_lb is False:
+        advice = tr(SET_FLAG, flag="enable-lb", namespace=model.namespace)
+        return Finding(Severity.INFO, FIELD, "", next_step=advice, facts={FIELD: "--enable-lb"})
+    subnet = model.object(Subnet, trace.source.switch)
+    if subnet is None or subnet.spec.enable_lb is not False:
+        return None
+    advice = N_("Set {field} of {kind} {name} to true: {command}")
+    return _edit(advice, ObjectRef("Subnet", subnet.name), "spec.enableLb")
+
+
+def _edit(template: str, owner: ObjectRef, field: str) -> Finding:
+    command = kubectl_command("edit", owner.kind, owner.path)
+    advice = tr(template, field=field, kind=owner.kind, name=owner.path, command=command)
+    return Finding(Severity.INFO, FIELD, "", next_step=advice, facts={FIELD: field}, cause=owner)
