@@ -83,6 +83,12 @@ class RailView(LineView, inherit_bindings=False):
         self._followed = (-1, "")
         self._list_rows(rail.deciding_stage())
 
+    def extend(self, rail: Rail) -> None:
+        """Show the same stages with further rows, and keep the cursor on its stage."""
+        self.rail = rail
+        self._revealed.add(self.current_number)
+        self._list_rows(self.current_number)
+
     @property
     def current_number(self) -> int:
         """The index of the stage under the cursor; -1 if the trace has no stages."""

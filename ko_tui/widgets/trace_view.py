@@ -64,6 +64,11 @@ class TraceView(Container):
         self.rail_view.show(rail)
         self._divide_height()
 
+    def extend(self, rail: Rail) -> None:
+        """Show the same stages with further rows."""
+        self.rail_view.extend(rail)
+        self._divide_height()
+
     def show_stage(self) -> None:
         """Show the stage under the cursor."""
         view = self.rail_view

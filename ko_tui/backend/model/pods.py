@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.object_cache import whole_object
 from ko_tui.backend.access.cluster.pods import ComponentNotFoundError
+from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.kinds.pods import Pod
@@ -36,7 +37,7 @@ _ROUTE_ANNOTATIONS = (".kubernetes.io/default_route", ".kubernetes.io/routes")
 
 def pod_links(model: Model, nic: Endpoint) -> Sequence[Link]:
     """Return the devices in the pod of a NIC."""
-    return _inside(model, nic, lambda netns: _links(model, nic.node, netns))
+    return _inside(model, nic, lambda netns: model.read(_links, nic.node, netns))
 
 
 def has_route(model: Model, nic: Endpoint, address: str) -> bool:
@@ -88,31 +89,41 @@ def _whole_pod(model: Model, nic: Endpoint) -> Pod | None:
     return pod if pod.metadata.uid == nic.uid else None
 
 
-def _inside(model: Model, nic: Endpoint, read: Callable[[str], T]) -> T:
+def pod_netns(model: Model, nic: Endpoint) -> str:
+    """Return the path of the network namespace that has a NIC."""
     interface = bridge(model, nic.node).by_port.get(nic.lsp) if may_enter(model, nic) else None
     if interface is None or not (interface.works and interface.netns) or interface.kind.startswith("dpdk"):
         raise SkippedError
+    return interface.netns
+
+
+def _inside(model: Model, nic: Endpoint, read: Callable[[str], T]) -> T:
+    netns = pod_netns(model, nic)
     try:
-        return read(interface.netns)
+        return read(netns)
     except UnreadError as error:
         if error.cause is None or error.is_not_saved:
             raise SkippedError from None
-        if _is_out_of_reach(error.cause):
+        if is_out_of_reach(error.cause):
             raise UnreadError(error.reason, source=INSIDE_PODS, node=nic.node, cause=error.cause) from None
         if not uses_host_kernel(model, nic):
             raise SkippedError from None
         raise UnreadError.of(error.cause, INSIDE_PODS, nic.node) from None
 
 
-def _is_out_of_reach(error: KoError) -> bool:
+def is_out_of_reach(error: KoError) -> bool:
     """Return whether there is no way into a pod: kube-ovn-cni does not run, or its container lacks the namespace."""
     return isinstance(error, ComponentNotFoundError) or "nsenter: cannot open" in error.what
 
 
 @node_fact
-def _links(cluster: Cluster, node: str, netns: str) -> Sequence[Link]:
-    run = cluster.run(cluster.cni(node), in_netns(netns, "ip", "addr", "show"), timeout=TIMEOUT)
-    return parse_links(require_success(run).stdout)
+def netns_output(cluster: Cluster, node: str, netns: str, argv: Sequence[str]) -> CommandRun:
+    """Return the output of a command that runs as root in a network namespace; "" is that of the node."""
+    return require_success(cluster.run(cluster.cni(node), in_netns(netns, *argv), timeout=TIMEOUT))
+
+
+def _links(model: Model, node: str, netns: str) -> Sequence[Link]:
+    return parse_links(netns_output(model, node, netns, ("ip", "addr", "show")).stdout)
 
 
 @node_fact

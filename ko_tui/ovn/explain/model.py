@@ -119,6 +119,19 @@ class Hop(Struct):
     translates: bool = False  # it rewrote an address
 
 
+PathPart = Literal["dns", "route", "device", "neighbour", "firewall", "nat", "openflow", "socket"]
+StepKind = Literal["plain", "rewrite", "drop", "doubt", "unread"]
+
+
+class PathStep(Struct, frozen=True):
+    """What a part of the path outside of the logical flows does, in a few words. ``place`` is a pod or node, or ""."""
+
+    part: PathPart
+    place: str
+    text: str
+    kind: StepKind = "plain"
+
+
 class ExplainedTrace(Struct, frozen=True):
     """A trace as it is shown.
 
@@ -148,6 +161,13 @@ class ExplainedTrace(Struct, frozen=True):
     version: str = ""  # the OVN release whose meanings were used
     target: str = ""  # the Kubernetes name or the address that the packet was bound for where it ended
     resumed: ExplainedTrace | None = None  # the same packet once its next hop has replied to ARP or ND
+    steps_before: list[PathStep] = field(default_factory=list)  # the stages
+    steps_after: list[PathStep] = field(default_factory=list)
+
+    @property
+    def steps(self) -> list[PathStep]:
+        """The parts of the path outside of the logical flows."""
+        return [*self.steps_before, *self.steps_after]
 
     @property
     def last_packet(self) -> dict[str, str]:

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from ko_tui.ovn.explain.dataflow import earlier_stages, registers_set
 from ko_tui.ovn.explain.effect import sets_next_hop
-from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Weight
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, PathStep, Weight
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome
 from ko_tui.ovn.verdict import Verdict
@@ -21,8 +21,9 @@ _ROUTINE = ("no_rule", "tracked.")  # effects that every switch on the path has
 class RailRow(Struct, frozen=True):
     """A row of the rail. ``stage`` is the index of its stage, or of the stage next to it."""
 
-    kind: Literal["sender", "datapath", "pipeline", "tunnel", "stage", "copies", "receiver"]
+    kind: Literal["sender", "datapath", "pipeline", "tunnel", "stage", "copies", "step", "receiver"]
     stage: int
+    step: PathStep | None = None
 
 
 class Rail(Struct, frozen=True):
@@ -55,7 +56,9 @@ class Rail(Struct, frozen=True):
         if not self.stages:
             return []
         middle = (self._pipeline_rows if least <= Weight.DETAIL else self._folded_rows)(least, revealed)
-        return [RailRow("sender", 0), *middle, RailRow("receiver", self.path[-1])]
+        before = (RailRow("step", 0, step) for step in self.trace.steps_before)
+        after = (RailRow("step", self.path[-1], step) for step in self.trace.steps_after)
+        return [RailRow("sender", 0), *before, *middle, *after, RailRow("receiver", self.path[-1])]
 
     def deciding_stage(self) -> int:
         """Return the stage to look at first: the one that decides, else the first that rewrites the packet."""

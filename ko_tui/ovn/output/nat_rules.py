@@ -1,12 +1,11 @@
-"""NAT rules, as iptables-save(8) and nft(8) print them, and which of them translates a packet."""
+"""NAT and firewall rules, as iptables-save(8) and nft(8) print them."""
 
 from __future__ import annotations
 
-import ipaddress
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from functools import cache, lru_cache
+from itertools import dropwhile
 from typing import Any
 
 from msgspec import Struct
@@ -15,8 +14,9 @@ from ko_tui.util.regex import any_of, regex
 
 MAX_JUMPS = 20
 _RULE = regex(r"^ *(?:\[(?P<packets>\d+):\d+\] )?-A (?P<chain>\S+)(?P<words> .*)$")
-_OPTION = regex(r' (! )?(--?[\w-]+)((?: (?:"[^"]*"|[^\s!-]\S*))*)')
+_OPTION = regex(r' (! )?(--?[\w-]+)((?: (?:"(?:[^"\\]|\\.)*"|[^\s!-]\S*))*)')
 _IGNORED = {"-m", "--comment", "--random-fully", "--random", "--persistent"}  # These are not conditions.
+_MODULES_AS_CONDITIONS = {("-m", "socket"), ("-m", "rpfilter"), ("-m", "connmark")}  # no option shows them
 NETWORK = any_of(r"!?(?:anywhere|[\da-f]*[.:][\da-f.:]+(?:/\d+)?)")
 # A row of iptables -L. The groups here and in RULE_WORDS are named after the options of iptables.
 LISTED_RULE = any_of(
@@ -47,7 +47,7 @@ _ANY = ("", "*", "0", "all", "any", "anywhere", "0.0.0.0/0", "::/0")
 
 
 class NatRule(Struct, frozen=True):
-    """A rule of the table ``nat``: ``matches`` is option -> value, ``packets`` its counter.
+    """A rule: ``matches`` is option -> value, ``packets`` its counter.
 
     ``to`` has the new address, with a port if that changes too. Of several, each connection gets one.
     """
@@ -57,41 +57,41 @@ class NatRule(Struct, frozen=True):
     target: str
     to: tuple[str, ...] = ()
     packets: int = 0
+    arguments: tuple[str, ...] = ()  # the options in ``matches`` that belong to the target
+    is_goto: bool = False
+    text: str = ""
 
-
-class NatPacket(Struct, frozen=True):
-    """The fields of a packet that rules match on. ``interface`` is the outgoing one, "" before routing.
-
-    ``asked`` is the original destination if a DNAT rule has changed it, and otherwise "".
-    """
-
-    source: str
-    destination: str
-    protocol: str
-    port: int
-    interface: str = ""
-    asked: str = ""
-    mark: int = 0
+    def conditions(self) -> Iterator[tuple[str, str]]:
+        """Yield the option and the value of each condition."""
+        for option, values in self.matches.items():
+            if option not in self.arguments:
+                yield from ((option, value) for value in values.split(", "))
 
 
 def read_rules(text: str) -> list[NatRule]:
     """Return the rules that iptables-save(8) or ``iptables -S`` prints."""
-    rules = []
-    for line in text.splitlines():
-        rule_line = _RULE.match(line)
-        if rule_line is None:
-            continue
-        matches: dict[str, str] = {}
-        for negated, option, value in _OPTION.findall(rule_line["words"]):
-            if option not in _IGNORED:
-                before = f"{matches[option]}, " if option in matches else ""
-                matches[option] = before + negated + value.strip()
-        target = matches.pop("-j", "") or matches.pop("-g", "")
-        to = matches.pop("--to-source", "") or matches.pop("--to-destination", "")
-        rules.append(
-            NatRule(rule_line["chain"], matches, target, (to,) if to else (), int(rule_line["packets"] or 0))
-        )
-    return rules
+    return [_saved_rule(line) for line in map(_RULE.match, text.splitlines()) if line]
+
+
+def _saved_rule(line: re.Match[str]) -> NatRule:
+    matches: dict[str, str] = {}
+    for negated, option, value in _OPTION.findall(line["words"].replace("  ", " ")):
+        if option not in _IGNORED or (option, value.strip()) in _MODULES_AS_CONDITIONS:
+            before = f"{matches[option]}, " if option in matches else ""
+            matches[option] = before + negated + value.strip()
+    arguments = tuple(dropwhile(lambda option: option not in ("-j", "-g"), matches))
+    target = matches.pop("-j", "") or matches.pop("-g", "")
+    to = matches.pop("--to-source", "") or matches.pop("--to-destination", "")
+    return NatRule(
+        line["chain"],
+        matches,
+        target,
+        (to,) if to else (),
+        int(line["packets"] or 0),
+        arguments=arguments[1:],
+        is_goto="-g" in arguments,
+        text=f"-A {line['chain']}{line['words']}",
+    )
 
 
 def read_listed_rules(text: str) -> Iterator[NatRule]:
@@ -178,11 +178,6 @@ def _concatenated(node: Any) -> Iterator[list[Any]]:
                 yield from _concatenated(value)
 
 
-def translating_rule(rules: Sequence[NatRule], chain: str, packet: NatPacket) -> NatRule | None:
-    """Return the rule that translates a packet; None for none. A rule with an unknown condition does not match."""
-    return next(_deciding(rules, chain, packet, MAX_JUMPS), None)
-
-
 def has_rule(rules: Sequence[NatRule], wanted: NatRule) -> bool:
     """Return whether the chain of ``wanted`` leads to a rule with its translation and at least its conditions."""
     chains = {wanted.chain}
@@ -198,52 +193,3 @@ def has_rule(rules: Sequence[NatRule], wanted: NatRule) -> bool:
         )
         for rule in rules
     )
-
-
-def _deciding(
-    rules: Sequence[NatRule], chain: str, packet: NatPacket, jumps: int
-) -> Iterator[NatRule | None]:
-    """Yield each rule that translates the packet, and None wherever the packet leaves the table untranslated."""
-    for rule in rules:
-        if rule.chain != chain or not all(_matches(packet, *match) for match in rule.matches.items()):
-            continue
-        if rule.target in ("SNAT", "DNAT", "MASQUERADE"):
-            yield rule
-        elif rule.target == "ACCEPT" or (rule.target == "RETURN" and chain in ("PREROUTING", "POSTROUTING")):
-            yield None
-        elif rule.target == "RETURN":
-            return
-        elif jumps:
-            yield from _deciding(rules, rule.target, packet, jumps - 1)
-
-
-@cache
-def _network(text: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
-    return ipaddress.ip_network(text, strict=False)
-
-
-_address = lru_cache(ipaddress.ip_address)
-
-
-def _matches(packet: NatPacket, option: str, value: str) -> bool:
-    negated = value.startswith("! ")
-    value = value.removeprefix("! ")
-    if option in ("-s", "-d"):
-        holds = _address(packet.source if option == "-s" else packet.destination) in _network(value)
-    elif option == "-p":
-        holds = value.removeprefix("ipv6-") in (packet.protocol, "all")
-    elif option == "--dport":
-        low, _, high = value.partition(":")
-        holds = int(low) <= packet.port <= int(high or low)
-    elif option == "-o":
-        holds = packet.interface == value
-    elif option == "--mark":
-        wanted, _, mask = value.partition("/")
-        holds = packet.mark & int(mask or "0xffffffff", 0) == int(wanted, 0)
-    elif option == "--ctstate":
-        holds = bool(packet.asked) and "DNAT" in value.split(",")
-    elif option == "--ctorigdst":
-        holds = packet.asked == value.removesuffix("/32")
-    else:
-        return option == "--set-xmark"  # of the target MARK
-    return holds is not negated

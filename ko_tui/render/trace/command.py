@@ -16,8 +16,8 @@ from ko_tui.backend.commands.trace.reports import (
     TraceReport,
     UnsentReport,
 )
-from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK
@@ -25,6 +25,7 @@ from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.trace.commands import command_lines, next_step_lines, trace_command
 from ko_tui.render.trace.path import path_lines
 from ko_tui.render.trace.plan import packet_lines
+from ko_tui.render.trace.steps import step_lines
 from ko_tui.render.trace.verdict import entry_point_lines, note_lines, return_path_piece, verdict_line
 from ko_tui.util.escaping import visible
 
@@ -62,7 +63,7 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
 
 def _unsent_output(report: UnsentReport) -> Iterator[Block]:
     yield [(f"{glyphs().bad} {visible(report.headline)}", "bad")]
-    if report.findings[0].key not in ("no_port", Missing.key):
+    if report.findings[0].key == WrongGatewayError.reason:
         yield [(tr("The gateway does not reply to the sender, so the packet is never sent."), "strong")]
     yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
 
@@ -89,6 +90,7 @@ def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> I
         yield from trace_lines(explained, page.width)
     else:
         yield from path_lines(explained, page.width)
+        yield from step_lines(explained.steps)
     if result.datapath is not None:
         from ko_tui.render.openflow import datapath_lines  # only --ovs needs it
 

@@ -12,13 +12,14 @@ from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.labels import port_label
-from ko_tui.ovn.explain.model import Weight
+from ko_tui.ovn.explain.model import PathStep, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, padded, plain
 from ko_tui.render.trace.stage_card import printed_card
+from ko_tui.render.trace.steps import step_pieces
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -37,6 +38,8 @@ def row_line(rail: Rail, row: RailRow, width: int, counts: Sequence[Piece] = ())
     """Return a row in at most ``width`` cells. A stage shows its ``counts``, if any, in place of its registers."""
     if row.kind == "stage":
         return _stage_line(rail.stages[row.stage], width, counts)
+    if row.step is not None:
+        return _step_line(row.step, width)
     left, right = _LANDMARKS[row.kind](rail, row.stage)
     return _spread(left, right, width)
 
@@ -92,6 +95,12 @@ def _stage_line(stage: ExplainedStage, width: int, counts: Sequence[Piece]) -> L
         (padded(cut(effect, effect_room), effect_room if last_column else 0), tone),
         *last_column,
     ]
+
+
+def _step_line(step: PathStep, width: int) -> Line:
+    sign, part, (text, tone) = step_pieces(step)
+    left: Line = [sign, (f"    {padded(part, TABLE_CELLS)}  ", "name"), (cut(text, width - LEAD_CELLS), tone)]
+    return _spread(left, (step.place, "dim"), width)
 
 
 def _stage_sign(stage: ExplainedStage) -> Piece:

@@ -11,7 +11,6 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.trace.command import with_round_trip
-from ko_tui.backend.commands.trace.name_lookup import with_name_lookup
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.trace.plan import preview_plan
 from ko_tui.backend.paths.trace.preview import adapt_plan, can_adapt, trace_by_flows
@@ -143,6 +142,4 @@ def _trace(session: Cluster, plan: TracePlan, cancel: Cancel) -> TraceResult | N
     if session.live:
         return trace_by_flows(session, plan)
     result = trace_whole_path(session, session.other, plan, cancel=cancel)
-    has_replies = bool(result.explained.endpoints)  # the verdict on a Service includes them
-    complete = with_name_lookup if has_replies else with_round_trip
-    return complete(session, result, cancel, Frontend())
+    return with_round_trip(session, result, cancel, Frontend())

@@ -149,10 +149,21 @@ class TraceScreen(VerdictScreen):
             return
         self.mark_loaded("", self.taken_at or None)
         self._find_objects()
-        if str(self.result.explained.verdict) == "dropped":
+        if self.is_reply:
+            self._show_completed(self.result)
+        else:
+            self.add_return_path(self._show_completed)
+
+    def _show_completed(self, before: TraceResult) -> None:
+        """Add the rows outside of OVN. The cursor stays, unless a kernel sends another packet than was traced."""
+        rail = make_rail(self.result.whole)
+        if self.result.flows.trace is not before.flows.trace:
+            self.trace_view.show(rail)
+            self._find_objects()
+        elif self.result.flows.steps:
+            self.trace_view.extend(rail)
+        if str(self.result.flows.verdict) == "dropped":
             self.add_drop_reason()
-        elif not self.is_reply:
-            self.add_return_path()
 
     def _find_objects(self) -> None:
         """Find the objects behind the flows, once the trace is on the screen."""

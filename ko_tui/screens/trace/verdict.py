@@ -67,8 +67,8 @@ class VerdictScreen(BaseScreen):
             )
         return not cluster
 
-    def add_return_path(self) -> None:
-        """Trace the reply and the DNS lookup, and check the interfaces of the pods, in the background."""
+    def add_return_path(self, then: Callable[[TraceResult], object]) -> None:
+        """Complete the connection in the background. ``then`` gets the result from before."""
         result = self.result
 
         def add(checked: TraceResult) -> None:
@@ -76,7 +76,10 @@ class VerdictScreen(BaseScreen):
             self.result = with_openflow(checked, datapath) if datapath and not checked.datapath else checked
             if checked.return_path is not None and checked.return_path.why:
                 remember_trace(self, result.plan.request, N_("reply lost"))
+            elif result.works and checked.works is False:
+                remember_trace(self, result.plan.request, N_("dropped"))
             self.show_verdict()
+            then(result)
 
         def check(session: Cluster, cancel: Cancel) -> TraceResult:
             frontend = TaskFrontend(self, cancel)
@@ -84,7 +87,7 @@ class VerdictScreen(BaseScreen):
             self.report_caveats(cancel, frontend.notes)
             return checked
 
-        self.run_task("way-back", check, add, label=tr("tracing the reply"))
+        self.run_task("way-back", check, add, label=tr("reading the whole path"))
 
     def add_drop_reason(self) -> None:
         """Find out in the background which flow nearly allowed a dropped packet."""

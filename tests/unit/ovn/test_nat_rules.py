@@ -13,7 +13,9 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import PodRef, ProgramStartError
 from ko_tui.backend.network.gateways.pods import read_nat_rules
-from ko_tui.ovn.output.nat_rules import NatPacket, read_rules, read_shared_rules, translating_rule
+from ko_tui.ovn.linux.netfilter import translating_rule
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.output.nat_rules import read_rules, read_shared_rules
 from ko_tui.ovn.packet import split_port
 
 HAIRPIN = "-o eth0 -m mark --mark 0x1/0x1 -m conntrack --ctstate DNAT --ctorigdst 203.0.113.7"
@@ -42,32 +44,32 @@ COMMIT
 @pytest.mark.parametrize(
     ("chain", "flow", "to"),
     [
-        ("PREROUTING", NatPacket("192.0.2.1", "203.0.113.7", "icmp", 0), "10.0.1.7"),
-        ("PREROUTING", NatPacket("192.0.2.1", "203.0.113.8", "tcp", 8022), "10.0.1.8:22"),
-        ("PREROUTING", NatPacket("192.0.2.1", "203.0.113.8", "udp", 8022), ""),
-        ("PREROUTING", NatPacket("192.0.2.1", "203.0.113.8", "tcp", 80), ""),
-        ("POSTROUTING", NatPacket("10.0.1.7", "192.0.2.1", "tcp", 443, "net1"), "203.0.113.7"),
-        ("POSTROUTING", NatPacket("10.0.1.9", "192.0.2.1", "tcp", 443, "net1"), "203.0.113.8"),
-        ("POSTROUTING", NatPacket("10.0.1.9", "10.0.2.1", "tcp", 443, "eth0"), ""),
-        ("POSTROUTING", NatPacket("10.0.9.9", "192.0.2.1", "tcp", 443, "net1"), ""),
-        ("POSTROUTING", NatPacket("10.0.3.9", "192.0.2.1", "tcp", 443, "net1"), ""),
+        ("PREROUTING", KernelPacket("192.0.2.1", "203.0.113.7", "icmp", 0), "10.0.1.7"),
+        ("PREROUTING", KernelPacket("192.0.2.1", "203.0.113.8", "tcp", 8022), "10.0.1.8:22"),
+        ("PREROUTING", KernelPacket("192.0.2.1", "203.0.113.8", "udp", 8022), ""),
+        ("PREROUTING", KernelPacket("192.0.2.1", "203.0.113.8", "tcp", 80), ""),
+        ("POSTROUTING", KernelPacket("10.0.1.7", "192.0.2.1", "tcp", 443, "net1"), "203.0.113.7"),
+        ("POSTROUTING", KernelPacket("10.0.1.9", "192.0.2.1", "tcp", 443, "net1"), "203.0.113.8"),
+        ("POSTROUTING", KernelPacket("10.0.1.9", "10.0.2.1", "tcp", 443, "eth0"), ""),
+        ("POSTROUTING", KernelPacket("10.0.9.9", "192.0.2.1", "tcp", 443, "net1"), ""),
+        ("POSTROUTING", KernelPacket("10.0.3.9", "192.0.2.1", "tcp", 443, "net1"), ""),
         (
             "POSTROUTING",
-            NatPacket("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.7", 1),
+            KernelPacket("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.7", 1),
             "203.0.113.7",
         ),
-        ("POSTROUTING", NatPacket("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.7"), ""),
-        ("POSTROUTING", NatPacket("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.8", 1), ""),
+        ("POSTROUTING", KernelPacket("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.7"), ""),
+        ("POSTROUTING", KernelPacket("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.8", 1), ""),
     ],
 )
-def test_the_rule_that_translates(chain: str, flow: NatPacket, to: str) -> None:
+def test_the_rule_that_translates(chain: str, flow: KernelPacket, to: str) -> None:
     rule = translating_rule(read_rules(SAVED), chain, flow)
     assert (rule.to[0] if rule else "") == to
 
 
 def test_a_rule_has_its_counter() -> None:
     rule = translating_rule(
-        read_rules(SAVED), "PREROUTING", NatPacket("192.0.2.1", "203.0.113.8", "tcp", 8022)
+        read_rules(SAVED), "PREROUTING", KernelPacket("192.0.2.1", "203.0.113.8", "tcp", 8022)
     )
     assert rule is not None and rule.packets == 2
 
@@ -89,9 +91,11 @@ SHARED = """\
 
 def test_a_port_with_several_backends() -> None:
     rules = read_shared_rules(SHARED)
-    rule = translating_rule(rules, "PREROUTING", NatPacket("192.0.2.1", "203.0.113.20", "tcp", 8023))
+    rule = translating_rule(rules, "PREROUTING", KernelPacket("192.0.2.1", "203.0.113.20", "tcp", 8023))
     assert rule is not None and rule.to == ("10.16.0.10:8080", "10.16.0.11:8081")
-    assert translating_rule(rules, "PREROUTING", NatPacket("192.0.2.1", "203.0.113.20", "udp", 8023)) is None
+    assert (
+        translating_rule(rules, "PREROUTING", KernelPacket("192.0.2.1", "203.0.113.20", "udp", 8023)) is None
+    )
 
 
 @pytest.mark.parametrize("shared", ["", "absent", SHARED], ids=["no nft", "no table", "table"])

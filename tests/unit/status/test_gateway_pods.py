@@ -21,7 +21,7 @@ from ko_tui.backend.model.state.routes import interface_by_routes
 from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.network.services.load_balancer_pods import check_external_address
-from ko_tui.ovn.output.nat_rules import NatPacket
+from ko_tui.ovn.linux.packet import KernelPacket
 from tests.support.folders import FIXTURES
 from tests.support.recorded_objects import LATER, ObjectSource, cluster_of
 
@@ -58,7 +58,7 @@ class Gateway:
 
     def passes(self, destination: str) -> nat_gateway.GatewayPass:
         (pod,) = nat_gateway.gateway_pods(self.cluster, nat_gateway.NAT_GATEWAY)
-        flow = NatPacket("10.0.1.2", destination, "tcp", 80, mark=nat_gateway.FROM_VPC)
+        flow = KernelPacket("10.0.1.2", destination, "tcp", 80, mark=nat_gateway.FROM_VPC)
         return nat_gateway.read_gateway_pass(self.cluster, nat_gateway.NAT_GATEWAY, pod, flow)
 
 

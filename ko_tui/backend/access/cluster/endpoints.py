@@ -106,6 +106,11 @@ class Endpoint(Struct, frozen=True):
         """Return the first address of a family (4 or 6), or ""."""
         return next((ip for ip in self.ips if (":" in ip) == (family == 6)), "")
 
+    def subnet_ip(self, family: int) -> str:
+        """Return the address of a family in its own subnet: for a node, that of ovn0. Without one, :meth:`ip`."""
+        own = (ip for ip in self.ips if in_networks(ip, self.cidr) and (":" in ip) == (family == 6))
+        return next(own, self.ip(family))
+
     def nic_to(self, addresses: Iterable[str]) -> Endpoint:
         """Return the NIC on which a pod sends to a receiver: the one in the receiver's subnet, else the first."""
         if not self.attached:

@@ -12,7 +12,7 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.batch_output import BatchOutput
 from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.gathering import Gatherer, SmallRead
-from ko_tui.backend.access.guard.batch import MAX_COMMANDS, batch_argv, is_small_read
+from ko_tui.backend.access.guard.batch import MAX_COMMANDS, batch_argv, fits_in_url, is_small_read
 from ko_tui.backend.access.guard.check import Guard, guard_for
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT, Mode
 from ko_tui.backend.access.source import (
@@ -82,10 +82,14 @@ def _decode(output: bytes) -> str:
 
 
 def _batches(reads: Sequence[SmallRead], size: int) -> list[list[SmallRead]]:
-    by_pod: dict[PodRef, list[SmallRead]] = {}
+    by_pod: dict[PodRef, list[list[SmallRead]]] = {}
     for read in reads:
-        by_pod.setdefault(read.pod, []).append(read)
-    return [group[start : start + size] for group in by_pod.values() for start in range(0, len(group), size)]
+        batches = by_pod.setdefault(read.pod, [])
+        if batches and len(batches[-1]) < size and fits_in_url(other.argv for other in (*batches[-1], read)):
+            batches[-1].append(read)
+        else:
+            batches.append([read])
+    return [batch for batches in by_pod.values() for batch in batches]
 
 
 class CommandRunner:

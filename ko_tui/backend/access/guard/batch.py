@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
+from urllib.parse import urlencode
 
-from ko_tui.backend.access.guard.tables import SMALL_READS
+from ko_tui.backend.access.guard.tables import NETNS_OPTION, SMALL_READS
 
-MAX_COMMANDS = 24  # keeps the URL below the 8 kB that proxies commonly accept
+MAX_COMMANDS = 24
+_MAX_QUERY_BYTES = 7500  # keeps the URL below the 8 kB that proxies commonly accept
 NEXT = ";"  # the argument before each command; no word of a small read matches it
 
 # All commands start at once, from "$@", so the shell never parses an argument. Each line of output is printed as
@@ -29,12 +32,19 @@ SCRIPT = (
 
 def is_small_read(argv: Sequence[str]) -> bool:
     """Return whether a command may be part of a batch."""
+    if len(argv) > 2 and argv[0] == "nsenter" and re.fullmatch(NETNS_OPTION, argv[1]):
+        return any(command.in_pods and command.matches(argv[2:]) for command in SMALL_READS)
     return any(command.matches(argv) for command in SMALL_READS)
 
 
 def batch_argv(commands: Iterable[Sequence[str]]) -> tuple[str, ...]:
     """Return the command that runs all ``commands``."""
     return (*SCRIPT, *(word for argv in commands for word in (NEXT, *argv)))
+
+
+def fits_in_url(commands: Iterable[Sequence[str]]) -> bool:
+    """Return whether the request for a batch is short enough."""
+    return len(urlencode({"command": batch_argv(commands)}, doseq=True)) <= _MAX_QUERY_BYTES
 
 
 def split_batch(argv: Sequence[str]) -> list[list[str]]:

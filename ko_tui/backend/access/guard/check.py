@@ -21,7 +21,7 @@ from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
 _TIME_LIMIT = regex(r"\d{1,6}(\.\d{1,6})?")
-_NETNS = regex(r"--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*")
+_NETNS = regex(tables.NETNS_OPTION)
 
 Guard = Callable[[Sequence[str]], None]
 """Raises PolicyRefusal if an argv may not run."""

@@ -20,7 +20,7 @@ _SEP = r"\x1f"
 _OPERAND = r"[^\x1f-][^\x1f]*"  # an argument that does not look like an option
 _OPERANDS = rf"({_SEP}{_OPERAND})*"
 _TIMEOUT = rf"(timeout{_SEP}-k{_SEP}2{_SEP}[0-9]{{1,6}}(\.[0-9]{{1,6}})?{_SEP})?"
-_NETNS = rf"(nsenter{_SEP}--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*{_SEP})?"
+_NETNS = rf"(nsenter{_SEP}{tables.NETNS_OPTION}{_SEP})?"
 # A packet in hex would have side effects, so a flow must contain a character that is not a hex digit.
 _FLOW = r"[^\x1f-][^\x1f]*[^0-9A-Fa-f\s\x1f][^\x1f]*|[^0-9A-Fa-f\s\x1f-][^\x1f]*"
 # Outside its strings, a condition has no colon or brace, so it cannot add a key to its operation, or an operation.
@@ -143,8 +143,9 @@ def _other_tools() -> list[str]:
 def _batch() -> str:
     """Return the expression for the fixed script, followed by small reads. The policy limits their number."""
     script = _SEP.join(map(re.escape, batch.SCRIPT)).replace("'", r"\x27")  # for a raw string of CEL
-    reads = "|".join(map(_words, tables.SMALL_READS))
-    return f"{script}({_SEP}{batch.NEXT}{_SEP}({reads}))+"
+    reads = "|".join(_words(read) for read in tables.SMALL_READS if not read.in_pods)
+    in_pods = "|".join(_words(read) for read in tables.SMALL_READS if read.in_pods)
+    return f"{script}({_SEP}{batch.NEXT}{_SEP}({reads}|{_NETNS}({in_pods})))+"
 
 
 def _words(command: tables.FixedCommand) -> str:

@@ -109,6 +109,16 @@ ALL_FLOWS = "cookie=0/0"
 OWN_FLOWS = "cookie=0/-1"  # flows of ovn-controller that have no logical flow
 _SELECTOR = rf"({ALL_FLOWS}|{OWN_FLOWS}|table=\d{{1,3}}|(reg0|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}})"
 
+# The image has no nft. This sends the kernel the request of "nft list tables" (NFT_MSG_GETTABLE, as a dump, on a socket
+# of NETLINK_NETFILTER), and prints the reply in hex.
+LIST_NFT_TABLES = (
+    "python3",
+    "-ISc",
+    "import _socket as s; n = s.socket(s.AF_NETLINK, s.SOCK_RAW, 12); "
+    "n.send(bytes([20, 0, 0, 0, 1, 10, 1, 3]) + bytes(12)); print(n.recv(32768).hex())",
+)
+NETNS_OPTION = r"--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*"  # of nsenter
+
 
 class FixedCommand(Struct, frozen=True):
     """A command that ko-tui itself runs, as a pattern for each argument.
@@ -131,11 +141,17 @@ def _read_fixed(words: str | list[str], **flags: bool) -> FixedCommand:
     return FixedCommand(tuple(words.split() if isinstance(words, str) else words), **flags)
 
 
+_LIST_NFT_TABLES = FixedCommand(tuple(map(re.escape, LIST_NFT_TABLES)), in_pods=True)
 FIXED = (
+    _LIST_NFT_TABLES,
     *(_read_fixed(**row) for row in _ALLOWED["fixed"]),
     FixedCommand((*map(re.escape, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}")),
 )
-SMALL_READS = tuple(map(_read_fixed, _ALLOWED["small_reads"]))
+SMALL_READS = (
+    *map(_read_fixed, _ALLOWED["small_reads"]),
+    *(_read_fixed(words, in_pods=True) for words in _ALLOWED["small_reads_in_pods"]),
+    _LIST_NFT_TABLES,
+)
 PINGER = "/kube-ovn/kube-ovn-pinger"
 PINGER_OPTIONS: list[str] = _ALLOWED["pinger"]
 

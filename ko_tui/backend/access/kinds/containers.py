@@ -14,6 +14,7 @@ class ContainerPort(Part, frozen=True):
     name: str = ""
     port: int = field(default=0, name="containerPort")
     protocol: str = "TCP"
+    host_port: int = 0
 
 
 class EnvironmentVariable(Part, frozen=True):

@@ -14,11 +14,26 @@ NETWORK_ANNOTATIONS = (DEFAULT_NETWORK_ANNOTATION, "k8s.v1.cni.cncf.io/networks"
 _NO_RESTART = N_("A new pod with this annotation gets no network.")
 
 
+class DnsConfig(Part, frozen=True):
+    nameservers: tuple[str, ...] = ()
+
+
 class PodSpec(Part, frozen=True):
     node_name: str = ""
     host_network: bool = False
     runtime_class_name: str = ""
     dns_policy: str = ""
+    dns_config: DnsConfig = DnsConfig()
+
+    @property
+    def uses_cluster_dns(self) -> bool:
+        """Whether the kubelet makes the cluster's DNS its first name server."""
+        return self.dns_policy not in ("Default", "None")
+
+    @property
+    def own_nameservers(self) -> tuple[str, ...]:
+        """The name servers that replace those of the cluster and of the node."""
+        return self.dns_config.nameservers if self.dns_policy == "None" else ()
 
 
 class PodStatus(Part, frozen=True):

@@ -7,7 +7,8 @@ iptables, so those of firewalld, for example, stay unknown unless an image adds 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import partial
 from itertools import pairwise
 
 from msgspec import Struct
@@ -18,15 +19,13 @@ from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.model import PathCapture
 from ko_tui.backend.commands.follow.unchecked import nftables_not_checked, report_unchecked
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.state.iptables import FILTERING_TABLES, IPTABLES_TABLES, read_iptables
 from ko_tui.backend.model.state.routes import in_netns
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.util.regex import regex
 
-_LEGACY_WARNING = "tables-legacy tables present"  # on the stderr of iptables-nft-save, if it runs as root
-_NO_NFTABLES = "Protocol not supported"  # its error in a kernel without nf_tables
-_IPTABLES_TABLES = ("filter", "raw", "mangle")  # nat has no drops, and kube-proxy makes it large
-_SKIPPED_NFT_TABLES = {*_IPTABLES_TABLES, "nat", "security", "kube-proxy"}
+_SKIPPED_NFT_TABLES = {*IPTABLES_TABLES, "kube-proxy"}
 _NO_NFT_SECONDS = 600.0  # for which a container is known to lack nft
 _NFT_SET = regex(r"!?[{@=]")
 _USED_DNAT = regex(r"(?m)^\[[1-9]\d*:\d+\] (-A (?!OUTPUT ).* --dports? .*-j (?:DNAT|REDIRECT)\b.*)$")
@@ -82,14 +81,13 @@ class PacketHeaders(Struct, frozen=True):
 
 def read_rules(cluster: Cluster, kernel: Kernel, families: Iterable[int]) -> str:
     """Return the rules that may drop packets, as iptables-save and nft print them."""
-    programs = ("ip6tables" if family == 6 else "iptables" for family in families)
-    rules = [_read_iptables(cluster, kernel, program, _IPTABLES_TABLES) for program in programs]
+    rules = [_read_iptables(cluster, kernel, family, FILTERING_TABLES) for family in families]
     return "".join([*rules, _read_nftables(cluster, kernel)])
 
 
 def read_nat_rules(cluster: Cluster, kernel: Kernel, family: int) -> str:
     """Return the nat table of a node, as iptables-save prints it. It may be large."""
-    return _read_iptables(cluster, kernel, "ip6tables" if family == 6 else "iptables", ("nat",))
+    return _read_iptables(cluster, kernel, family, ("nat",))
 
 
 def find_dnat_rule(rules: str, headers: PacketHeaders) -> str:
@@ -105,32 +103,14 @@ def check_nft_is_missing(cluster: Cluster, kernel: Kernel) -> Finding | None:
     return nftables_not_checked(kernel.name, kernel.node, command)
 
 
-def _read_iptables(cluster: Cluster, kernel: Kernel, iptables: str, tables: Collection[str]) -> str:
-    """Return the rules of both variants of iptables. No table is created."""
-    selections = [()] if kernel.netns else [("-t", table) for table in tables]
+def _read_iptables(cluster: Cluster, kernel: Kernel, family: int, tables: Sequence[str]) -> str:
     try:
-        root = kernel.as_root(cluster)
-        runs = [root.run(cluster, f"{iptables}-nft-save", "-c", *selection) for selection in selections]
+        return read_iptables(
+            partial(kernel.as_root(cluster).run, cluster), family, () if kernel.netns else tables
+        )
     except KoError as error:
-        if _NO_NFTABLES in error.what:
-            return _read_legacy(cluster, root, iptables, tables)
         report_unchecked(kernel.failure(error))
         return ""
-    rules = "".join(run.stdout for run in runs)
-    return (
-        rules + _read_legacy(cluster, root, iptables, tables) if _LEGACY_WARNING in runs[0].stderr else rules
-    )
-
-
-def _read_legacy(cluster: Cluster, root: Kernel, iptables: str, tables: Collection[str]) -> str:
-    """Return the rules of iptables-legacy. It creates a table that is named, so only existing ones are."""
-    save = (f"{iptables}-legacy-save", "-c")
-    if root.netns:
-        return root.read(cluster, *save) or ""
-    existing = root.read(cluster, "cat", f"/proc/net/{iptables.removesuffix('tables')}_tables_names") or ""
-    return "".join(
-        root.read(cluster, *save, "-t", table) or "" for table in tables if table in existing.split()
-    )
 
 
 def _read_nftables(cluster: Cluster, kernel: Kernel) -> str:

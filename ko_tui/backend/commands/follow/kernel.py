@@ -16,16 +16,10 @@ from ko_tui.backend.commands.follow.unchecked import failed_read, report_uncheck
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.state.routes import KernelRoute, in_netns, route_to
 from ko_tui.errors import KoError
+from ko_tui.ovn.linux.listings import Neighbour, find_neighbour
 
 _TIMEOUT_SECONDS = 10
 _SYSCTL_TO_PATH = str.maketrans("./", "/.")  # sysctl(8) writes the VLAN eth0.100 as eth0/100
-
-
-class Neighbour(Struct, frozen=True):
-    """An entry of the ARP or NDP table."""
-
-    mac: str  # "" if it is not known
-    is_unreachable: bool
 
 
 class Kernel(Struct, frozen=True):
@@ -98,13 +92,7 @@ class Kernel(Struct, frozen=True):
     def neighbour(self, cluster: Cluster, route: KernelRoute) -> Neighbour | None:
         """Return the neighbour entry of a route's next hop; None if the table cannot be read."""
         table = self.read(cluster, "ip", "-6" if ":" in route.hop else "-4", "neigh")
-        if table is None:
-            return None
-        entries = table.splitlines()
-        prefix = f"{route.hop} dev {route.interface} "
-        words = next((entry.split() for entry in entries if entry.startswith(prefix)), [""])
-        mac = words[words.index("lladdr") + 1] if "lladdr" in words else ""
-        return Neighbour(mac, is_unreachable=words[-1] in ("FAILED", "INCOMPLETE"))
+        return None if table is None else find_neighbour(table, route.hop, route.interface)
 
     def check_next_hop(self, cluster: Cluster, target: str, source: str = "") -> Finding | None:
         """Return a finding if ``target`` has no route, or its next hop does not reply to ARP or NDP."""

@@ -334,7 +334,7 @@ def _judge_target_ports(cluster: Cluster, states: Iterable[StateChange]) -> Iter
         declared = container_ports(cluster, state.result) if state.works and earlier - ports else set()
         if declared & earlier and declared.isdisjoint(ports):
             text = tr(
-                "Delivered to port {new}, but the pods declare {declared}. Check the Service's targetPort.",
+                "OVN sends it to port {new}, but the pods declare {declared}. Check the Service's targetPort.",
                 new=list(map(str, sorted(ports))),
                 declared=list(map(str, sorted(declared))),
             )

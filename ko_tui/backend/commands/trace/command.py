@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 import time
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -29,18 +28,22 @@ from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
+from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import parse_other
-from ko_tui.backend.paths.trace.sender_port import NoSenderPortError
+from ko_tui.backend.paths.trace.sender_port import NoLocalEndpointError, NoSenderPortError
 from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
 from ko_tui.backend.paths.trace.single_packet import NO_QUORUM
-from ko_tui.backend.paths.trace.whole import cluster_of, trace_whole_path, trace_whole_reply, with_return_path
+from ko_tui.backend.paths.trace.whole import (
+    cluster_of,
+    trace_whole_path,
+    trace_whole_reply,
+    with_address_resolution,
+    with_return_path,
+)
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 
 
 def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
@@ -54,7 +57,9 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     except KoError as error:
         if error.reason and query.json:
             frontend.report(error)
-        elif not isinstance(error, WrongGatewayError) or query.plan or query.prints_raw:
+        elif (
+            not isinstance(error, (WrongGatewayError, NoLocalEndpointError)) or query.plan or query.prints_raw
+        ):
             raise
         return _unsent(error)
     if query.plan:
@@ -70,15 +75,25 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         frontend.note(note.title)  # the output looks like that of ovn-trace
     if query.compare:
         return _compare(cluster, result, query.compare, cancel)
-    result = _with_options(query, cluster, result, cancel)
     if is_round_trip:
-        result = with_round_trip(cluster, result, cancel, frontend)
-    return _report(query, cluster, result, cancel)
+        result = with_round_trip(cluster, result, cancel, frontend, ovn_only=query.ovn_only)
+    return _report(query, cluster, _with_options(query, cluster, result, cancel), cancel)
 
 
-def with_round_trip(cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend) -> TraceResult:
-    """Return a trace with its reply, and with the DNS lookup of a host name."""
-    return with_name_lookup(cluster, with_return_path(cluster, result, cancel=cancel), cancel, frontend)
+def with_round_trip(
+    cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend, *, ovn_only: bool = False
+) -> TraceResult:
+    """Return a trace with the rest of its connection, and with the DNS lookup of a host name."""
+
+    def complete(trace: TraceResult) -> TraceResult:
+        trace = with_return_path(cluster, trace, cancel=cancel)
+        if cluster.live and not ovn_only:
+            from ko_tui.backend.paths.connection.verdict import with_whole_connection  # loads many parsers
+
+            trace = with_whole_connection(cluster, trace)
+        return trace if trace.flows.steps else with_address_resolution(cluster, trace)
+
+    return with_name_lookup(cluster, complete(result), complete, frontend)
 
 
 def _unsent(error: KoError) -> UnsentReport:
@@ -143,12 +158,12 @@ def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel) -> None:
 def with_openflow(result: TraceResult, datapath: DatapathTrace) -> TraceResult:
     """Return a trace with that of the nodes' OpenFlow. Where they differ, the nodes decide the verdict."""
     diagnosis = result.packet_diagnosis
-    if datapath.findings:
+    if datapath.findings and not diagnosis.find({NODE_DIFFERS}):
         last = datapath.passes[-1]
         verdict = Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN
         diagnosis = diagnosis.preceded_by(
             verdict_finding(
-                "node_differs",
+                NODE_DIFFERS,
                 verdict,
                 tr(
                     "Node {node} does not follow the logical flows: {ends}.",

@@ -28,8 +28,8 @@ _OFFLINE = N_("offline, on a saved SB database")
 
 
 class TraceOptions(Query[AnyTraceReport], frozen=True):
-    """Trace a packet through OVN and explain every stage. The arguments of kubectl ko trace also work. Exit status
-    0: delivered, or leaves OVN; 1: dropped, reply lost, or --ovs or --compare found a difference; 3: unknown."""
+    """Trace a connection and explain every stage. The arguments of kubectl ko trace also work. Exit status
+    0: delivered, or OVN allows it; 1: the connection fails, or --ovs or --compare found a difference; 3: unknown."""
 
     words: Annotated[tuple[str, ...], connection_argument("SOURCE DESTINATION [MAC] [PROTOCOL [PORT]]")] = ()
 
@@ -82,7 +82,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     all: Annotated[bool, option("print all three output forms of ovn-trace", group=_OUTPUT)] = False
     ovs: Annotated[
         bool,
-        option("compare with ofproto/trace on each node of the path; exit 1 if they differ", group=_OUTPUT),
+        option("print each OpenFlow lookup on the nodes; exit 1 if one differs", group=_OUTPUT),
     ] = False
     objects: Annotated[
         bool, option("name the object behind each flow (reads the databases)", group=_OUTPUT)
@@ -91,6 +91,9 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
         bool, option("for a drop: list the flows that came closest to matching", group=_OUTPUT)
     ] = False
     reply: Annotated[bool, option("trace the reply instead of the request", group=_OUTPUT)] = False
+    ovn_only: Annotated[
+        bool, option("skip the OpenFlow, routes, firewalls and sockets of nodes and pods", group=_OUTPUT)
+    ] = False
     one_way: Annotated[bool, option("do not check the return path", group=_OUTPUT)] = False
     compare: Annotated[
         str,

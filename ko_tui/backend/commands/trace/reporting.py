@@ -50,6 +50,8 @@ def trace_report(result: TraceResult, info: SourceInfo | None, taken_at: float) 
         ok=False if nodes_differ else result.works,
         findings=findings,
         reason=LOST_REPLY if lost_reply else _reason_key(result),
+        scope="end_to_end" if result.is_end_to_end else "ovn",
+        steps=result.whole.steps,
         traced=_origin(result, info, taken_at),
         continued=_continuation(result.continued),
         answer=_reply(path),
@@ -75,7 +77,7 @@ def _findings(result: TraceResult) -> list[Finding]:
 def _lost_reply(path: ReturnPath | None) -> Finding | None:
     if path is None or not path.why:
         return None
-    title = tr("Delivered, but the reply is lost: {reason}", reason=path.why)
+    title = tr("OVN allows the request, but the reply is lost: {reason}", reason=path.why)
     return verdict_finding(LOST_REPLY, Verdict.DROPPED, title)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from msgspec import UNSET, Struct, UnsetType, field
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
     from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
     from ko_tui.backend.paths.trace.replay import WhyNot
     from ko_tui.ovn.explain.comparison import StageDifference, TraceComparison
-    from ko_tui.ovn.explain.model import ExplainedTrace
+    from ko_tui.ovn.explain.model import ExplainedTrace, PathStep
 
 Record = Mapping[str, Any]
 
@@ -138,6 +138,8 @@ class TraceReport(FlowsReport, frozen=True, kw_only=True):
     """A packet between two endpoints. ``reason`` is the stable key of why it is lost, and "" if it is not."""
 
     reason: str
+    scope: Literal["end_to_end", "ovn"]
+    steps: Sequence[PathStep]
     traced: TraceOrigin
     continued: ContinuationRecord | UnsetType = UNSET
     answer: ReplyRecord | UnsetType = UNSET

@@ -418,6 +418,11 @@ def owner_of_address(cluster: Cluster, address: str, namespace: str = "") -> End
     return next(iter(owners_of_address(cluster, address, namespace)), None)
 
 
+def node_with_address(cluster: Cluster, address: str) -> Endpoint | None:
+    """Return the node that has an address; None when there is none. Raises ClusterError."""
+    return next((node for node in map(node_endpoint, cluster.objects(NODES)) if address in node.ips), None)
+
+
 def owners_of_address(cluster: Cluster, address: str, namespace: str) -> list[Endpoint]:
     """Return all running pods that have ``address``, those in ``namespace`` first."""
     pods = read_or((), cluster.objects, PODS, field_selector=f"status.podIP={address}")

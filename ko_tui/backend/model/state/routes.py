@@ -53,6 +53,7 @@ class Link(NamedTuple):
     has_carrier: bool = True
     master: str = ""
     mac: str = ""
+    uses_arp: bool = True
 
 
 def parse_links(text: str) -> list[Link]:
@@ -67,7 +68,17 @@ def parse_links(text: str) -> list[Link]:
             master = "".join(_MASTER.findall(line))
             mac = "".join(_MAC.findall(section)[:1])
             links.append(
-                Link(int(number), name, int(mtu), addresses, is_up, "NO-CARRIER" not in line, master, mac)
+                Link(
+                    int(number),
+                    name,
+                    int(mtu),
+                    addresses,
+                    is_up,
+                    "NO-CARRIER" not in line,
+                    master,
+                    mac,
+                    "NOARP" not in line,
+                )
             )
     return links
 

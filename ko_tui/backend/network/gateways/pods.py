@@ -36,7 +36,9 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
-from ko_tui.ovn.output.nat_rules import NatPacket, NatRule, read_rules, read_shared_rules, translating_rule
+from ko_tui.ovn.linux.netfilter import translating_rule
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.output.nat_rules import NatRule, read_rules, read_shared_rules
 from ko_tui.ovn.packet import split_port
 
 NAT_GATEWAY = "VpcNatGateway"
@@ -60,7 +62,7 @@ class GatewayPass(Struct, frozen=True):
 
     kind: str
     pod: KubeObject
-    flow: NatPacket
+    flow: KernelPacket
     error: str = ""
     dnat: NatRule | None = None
     snat: NatRule | None = None
@@ -99,7 +101,7 @@ def gateway_behind(cluster: Cluster, port: str) -> tuple[str, KubeObject] | None
 
 
 def read_gateway_pass(
-    cluster: Cluster, kind: str, pod: KubeObject, flow: NatPacket, cancel: Cancel | None = None
+    cluster: Cluster, kind: str, pod: KubeObject, flow: KernelPacket, cancel: Cancel | None = None
 ) -> GatewayPass:
     """Return what a gateway does with a packet from its VPC."""
     family = 6 if ":" in flow.destination else 4
@@ -365,7 +367,7 @@ def _run(cluster: Cluster, pod: KubeObject, cancel: Cancel | None, *argv: str) -
     return cluster.run(tool_container(pod), argv, timeout=15, cancel=cancel)
 
 
-def find_dnat_object(cluster: Cluster, flow: NatPacket) -> tuple[str, str] | None:
+def find_dnat_object(cluster: Cluster, flow: KernelPacket) -> tuple[str, str] | None:
     """Return kind and name of the object that requests a DNAT rule for a packet."""
     eips = {
         eip.name

@@ -1,4 +1,4 @@
-"""Services in a cluster whose kube-ovn-controller runs with ``--enable-lb=false``, so that OVN has no load balancers.
+"""Services that OVN does not translate: NodePorts, for nodes as clients, and all with ``--enable-lb=false``.
 
 Cilium translates a cluster IP at the sender's socket or interface, so OVN only sees a packet to the endpoint.
 kube-proxy translates it on the node that OVN hands the packet to. Kube-OVN masquerades such packets with that node's
@@ -15,16 +15,18 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_port
+from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_port, service_endpoint
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError
-from ko_tui.backend.model.names.lookup import find_endpoint, known_port, service_ports
+from ko_tui.backend.model.names.lookup import find_endpoint, known_port, node_with_address, service_ports
 from ko_tui.backend.model.state.controller import FLAGS_AGE, controller_flags
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import SLICES_AGE, ReadyEndpoint, ready_endpoints
 from ko_tui.ovn.packet import Packet
+
+_NODE_PORTS = range(30000, 32768)  # the default; a live trace finds others in the rules of the node
 
 
 class ServiceProxy(StrEnum):
@@ -43,6 +45,7 @@ class ProxiedService(Struct, frozen=True):
     service: Endpoint
     endpoints: tuple[ReadyEndpoint, ...]
     chosen: str = ""
+    node: str = ""  # whose NodePort the client connects to
 
     @property
     def addresses(self) -> list[str]:
@@ -51,7 +54,7 @@ class ProxiedService(Struct, frozen=True):
 
     def is_translated_by(self, sender: Endpoint) -> bool:
         """Return whether the packets of a sender have the endpoint's address when they enter OVN."""
-        return self.proxy is ServiceProxy.CILIUM or sender.kind == "node"
+        return self.proxy is ServiceProxy.CILIUM or (sender.kind == "node" and self.node in ("", sender.name))
 
 
 def service_proxy(cluster: Cluster) -> ServiceProxy | None:
@@ -77,17 +80,43 @@ def proxied_service(
     cluster: Cluster, client: Endpoint, service: Endpoint, packet: Packet
 ) -> ProxiedService | None:
     """Return the endpoints that a proxy sends a packet to; None if none handles the packet. Raises ClusterError."""
-    if service.kind != "service" or client.kind in ("attachment", "address"):
+    if client.kind in ("attachment", "address") or "rpl" in "".join(packet.ct):
         return None
-    wanted = (packet.protocol, packet.dst_port)
+    number = packet.dst_port
+    node = None
+    if service.kind != "service" and number in _NODE_PORTS and (not service.lsp or service.kind == "node"):
+        node = read_or(None, node_with_address, cluster, packet.ip_dst)
+    if node:
+        service, number = service_at_node_port(cluster, packet.protocol, number) or (service, number)
+    if service.kind != "service":
+        return None
+    wanted = (packet.protocol, number)
     port = next((port for port in service_ports(service) if (port.protocol, port.number) == wanted), None)
-    proxy = service_proxy(cluster) if port else None
-    if port is None or proxy is None:
+    if port is None:
+        return None
+    proxy = installed_proxy(cluster) if client.kind == "node" or node else service_proxy(cluster)
+    if proxy is None:
         return None
     endpoints = ready_endpoints(cluster, service, port.name, packet.family)
-    if _is_node_local(cluster, service):
+    if not node and _is_node_local(cluster, service):
         endpoints = [endpoint for endpoint in endpoints if endpoint.node == client.node]
-    return ProxiedService(proxy, client, service, tuple(endpoints), endpoints[0].address if endpoints else "")
+    return ProxiedService(
+        proxy,
+        client,
+        service,
+        tuple(endpoints),
+        endpoints[0].address if endpoints else "",
+        node.name if node else "",
+    )
+
+
+def service_at_node_port(cluster: Cluster, protocol: str, number: int) -> tuple[Endpoint, int] | None:
+    """Return the Service with a NodePort, and its own port for it. Raises ClusterError."""
+    for service in map(Service, cluster.objects(SERVICES)):
+        for port in service.ports:
+            if (port.protocol.lower(), port.node_port) == (protocol, number):
+                return service_endpoint(service.raw), port.port
+    return None
 
 
 def proxy_class(cluster: Cluster, client: Endpoint, service: Endpoint) -> Hashable:

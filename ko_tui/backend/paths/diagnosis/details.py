@@ -70,7 +70,7 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
 def with_cluster_options(step: NextStep, model: Model) -> NextStep:
     """Return a step whose commands have the options, such as ``--context``, that select the traced cluster."""
     add_options = model.cluster.options.add_cluster_flags_to_advice
-    return NextStep(step.key, add_options(step.text), add_options(step.text_after_openflow))
+    return NextStep(step.key, add_options(step.text))
 
 
 def _unused_route_notes(trace: TracedPacket, model: Model, cause: Finding | None) -> list[Finding]:

@@ -171,7 +171,8 @@ def passes_gateway(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if not gateway.is_known:
         title = tr(
-            "Delivered to gateway {gateway}. What it does with the packet is not known.", gateway=gateway.name
+            "OVN allows it to reach gateway {gateway}. What it does with the packet is not known.",
+            gateway=gateway.name,
         )
         return verdict_finding("gateway_unread", Verdict.UNKNOWN, title, gateway=gateway.name)
     if gateway.is_unsaved:
@@ -203,7 +204,7 @@ def _describe(gateway: GatewayPass) -> str:
         return describe_dnat(gateway, gateway.dnat)
     if gateway.interface == "lo":
         return tr(
-            "Delivered to NAT gateway {gateway}, which has the address {target}.",
+            "OVN allows it to reach NAT gateway {gateway}, which has the address {target}.",
             gateway=gateway.name,
             target=flow.destination,
         )

@@ -28,6 +28,9 @@ def proxy_note(trace: TracedPacket, model: Model) -> Finding | None:
     """Note what handles Services in place of OVN."""
     if trace.proxied is None:
         return None
+    if model.flags.enable_lb is not False:
+        text = tr("The node translates it to an endpoint of {end}.", end=trace.proxied.service.key)
+        return info_note(PROXY_NOTE, text, proxy=str(trace.proxied.proxy))
     proxy = trace.proxied.proxy
     return info_note(PROXY_NOTE, text_for(f"proxy.{proxy}"), proxy=str(proxy))
 
@@ -41,19 +44,13 @@ def no_ready_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
 
 def to_proxy(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet for a Service that OVN passes on to where a proxy may translate it."""
+    node_port = trace.proxied if trace.proxied and trace.proxied.node else None
+    if node_port and not node_port.is_translated_by(trace.source) and trace.goes_to_nodes:
+        return _to_proxy(node_port.node, node_port.service.key)
     if not trace.misses_load_balancer:
         return None
     if trace.proxied is not None and trace.goes_to_nodes:
-        node = trace.outputs[0].removeprefix(NODE_PORT)
-        return verdict_finding(
-            TO_PROXY,
-            Verdict.LEFT,
-            tr(
-                "Leaves OVN at node {node}, which translates the address of {end}.",
-                end=trace.destination.key,
-                node=node,
-            ),
-        )
+        return _to_proxy(trace.outputs[0].removeprefix(NODE_PORT), trace.destination.key)
     if trace.proxied is not None and trace.goes_to_physical_network:
         return verdict_finding(
             "to_physical_proxy",
@@ -74,6 +71,11 @@ def to_proxy(trace: TracedPacket, model: Model) -> Finding | None:
             ),
         )
     return None
+
+
+def _to_proxy(node: str, service: str) -> Finding:
+    title = tr("Leaves OVN at node {node}, which translates the address of {end}.", end=service, node=node)
+    return verdict_finding(TO_PROXY, Verdict.LEFT, title)
 
 
 def first_network(trace: TracedPacket, model: Model) -> Finding | None:

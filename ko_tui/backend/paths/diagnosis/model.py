@@ -24,11 +24,10 @@ KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
 
 
 class NextStep(Struct, frozen=True):
-    """Advice with a stable key. ``text_after_openflow`` replaces the text once the OpenFlow path has been traced."""
+    """Advice with a stable key."""
 
     key: str
     text: str
-    text_after_openflow: str = ""
 
 
 class Diagnosis(Struct, frozen=True):
@@ -116,19 +115,6 @@ class Diagnosis(Struct, frozen=True):
         kept = (finding for finding in self.findings if finding.verdict or finding.key not in keys)
         return replace(self, findings=tuple(kept))
 
-    def after_openflow(self, sender_fault: Finding | None) -> Diagnosis:
-        """Return the diagnosis once the OpenFlow path is traced.
-
-        ``sender_fault`` is why the pod sends no packet, or a note that the pod could not be read.
-        """
-        if sender_fault is not None and sender_fault.verdict is None:
-            return self.after_openflow(None).followed_by(sender_fault)
-        if sender_fault is not None:
-            step = NextStep(sender_fault.key, sender_fault.next_step)
-            return Diagnosis((sender_fault, *self.findings), self.causes, (step,))
-        steps = (NextStep(step.key, step.text_after_openflow or step.text) for step in self.next_steps)
-        return replace(self, next_steps=tuple(steps))
-
     def applied_to(self, flows: ExplainedTrace) -> ExplainedTrace:
         """Return the explanation of the flows with the verdict and texts of this diagnosis, for renderers.
 
@@ -154,7 +140,9 @@ class Diagnosis(Struct, frozen=True):
     def _path(self, hops: Sequence[Hop]) -> Sequence[Hop]:
         """Return the hops that the packet passes. A pod that loses it is the last, and is marked as a drop."""
         deciding = self.deciding
-        if hops and (deciding.facts.get("is_inside_pod") or deciding.key == "pod_route"):
+        if self.of_packet.facts.get("is_before_ovn"):
+            return hops[:1]
+        if hops and deciding.facts.get("is_inside_pod"):
             *passed, pod = hops[:1] if deciding.facts.get("is_sender", True) else hops
             return [*passed, replace(pod, kind="drop")]
         return hops[:1] if self.find({TO_ITSELF}) else hops

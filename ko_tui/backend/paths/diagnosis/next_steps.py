@@ -13,7 +13,7 @@ from ko_tui.backend.paths.diagnosis.model import NextStep
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.catalog import text_for
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import join
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.object_ref import ObjectRef
@@ -26,12 +26,6 @@ _FORWARDING_STEPS = {None: "node_decides", True: "node_masquerades", False: "nod
 
 def next_step(key: str, **facts: object) -> NextStep:
     return NextStep(key, text_for(f"next.{key}", **facts))
-
-
-def delivered_step(key: str, pod: str) -> NextStep:
-    """Return the step ``delivered`` or ``answered``. It suggests the OpenFlow trace only until that has run."""
-    before = next_step(key, pod=pod, ovs=tr("the OpenFlow path (--ovs) and "))
-    return NextStep(key, before.text, next_step(key, pod=pod, ovs="").text)
 
 
 def steps_by_flows(trace: TracedPacket, names: ObjectNames, model: Model) -> Iterator[NextStep]:
@@ -71,7 +65,7 @@ def _at_receiver(trace: TracedPacket, receiver: ObjectRef | None, model: Model) 
     if receiver.kind == "Node":
         yield _at_node(trace, receiver.name, model)
     elif receiver.kind in _WORKLOADS:
-        yield delivered_step("answered" if trace.is_reply else "delivered", _nic_name(receiver))
+        yield next_step("answered" if trace.is_reply else "delivered", pod=_nic_name(receiver))
 
 
 def _at_node(trace: TracedPacket, node: str, model: Model) -> NextStep:

@@ -103,7 +103,7 @@ class ConnectionCheck:
         path = trace_return_path(self._cluster, result, known=self._known, run=self._simulate_reply)
         if path is None or not path.why:
             return path.doubt if path else None
-        title = tr("Delivered, but the reply is lost: {reason}", reason=path.why)
+        title = tr("OVN allows the request, but the reply is lost: {reason}", reason=path.why)
         return verdict_finding(LOST_REPLY, Verdict.DROPPED, title)
 
     def check_backend(self, first: TraceResult | TracePlan, backend: str) -> BackendCheck:

@@ -17,7 +17,7 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import packet_at
 from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import Trace, states_for_answer
-from ko_tui.ovn.packet import with_port
+from ko_tui.ovn.packet import Protocol, with_port
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
@@ -138,6 +138,12 @@ def _second_packet_if_lost(result: TraceResult, trace: TraceFunction) -> TraceRe
     second = trace(plan, connections=result.connections)
     if second.diagnosis.verdict is not Verdict.DROPPED:
         return result
+    if plan.packet.protocol is Protocol.UDP:
+        text = tr(
+            "A query of one packet works. Further packets from the same port are dropped: they have the "
+            "endpoint's address before the ACLs."
+        )
+        return result.with_notes(last=[info_note(SECOND_PACKET, text)])
     text = tr(
         "The first packet arrives and the connection opens. The trace shows the second packet, "
         "which has the endpoint's address before the ACLs."

@@ -9,9 +9,16 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
+from ko_tui.backend.access.cluster.endpoints import (
+    Endpoint,
+    nics_of_pod,
+    node_endpoint,
+    pod_endpoints,
+    service_endpoint,
+)
 from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service, ServicePort
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
@@ -29,10 +36,12 @@ from ko_tui.backend.network.services.backends import Backend, backends_in, proxy
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.diagnosis.gateway_rules import missing_address_advice, missing_rule_advice
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.sender_port import NoLocalEndpointError
 from ko_tui.i18n import plural, tr
-from ko_tui.ovn.output.nat_rules import NatPacket, translating_rule
+from ko_tui.ovn.linux.netfilter import translating_rule
+from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
-from ko_tui.ovn.packet import split_port
+from ko_tui.ovn.packet import split_port, with_port
 
 CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
 
@@ -48,6 +57,7 @@ class Entrance(Struct, frozen=True):
     why: str
     mac: str = ""
     port: int = 0
+    dialled: str = ""  # ADDRESS:PORT before a node translates it
 
 
 def find_entrance(
@@ -191,7 +201,7 @@ class _EntranceSearch:
 
     def _through_gateway(self, pod: KubeObject, address: str) -> Entrance:
         request = self.request
-        flow = NatPacket(self.client.ips[0], address, str(request.protocol), request.dst_port)
+        flow = KernelPacket(self.client.ips[0], address, str(request.protocol), request.dst_port)
         rule = translating_rule(read_nat_rules(self.cluster, pod), "PREROUTING", flow)
         values = {"gateway": pod.key, "address": address}
         if missing_address(self.cluster, pod, address):
@@ -231,6 +241,8 @@ class _EntranceSearch:
         for service in map(Service, source.list(SERVICES).items):
             for port in service.ports:
                 yield from self._by_service_port(service, port, nodes, addressed)
+        for name in addressed:
+            yield from self._by_host_port(nodes[name])
 
     def _by_service_port(
         self, service: Service, port: ServicePort, nodes: Mapping[str, Endpoint], addressed: Sequence[str]
@@ -258,10 +270,13 @@ class _EntranceSearch:
             backends_in(service_slices(self.cluster, service.namespace, service.name)), port.name
         )
         node = nodes[entry_node or next(iter(nodes))]
+        family = 6 if ":" in self.client.ips[0] else 4
         if service.external_traffic_policy == "Local" and endpoints and all(end.node for end in endpoints):
             node = _node_with_local_endpoint(service, endpoints, nodes, entry_node)
             endpoints = [endpoint for endpoint in endpoints if endpoint.node == node.name]
             node = replace(node, ips=self.client.ips)  # kube-proxy keeps the client's address
+        else:
+            node = replace(node, ips=(node.subnet_ip(family),))
         why = tr(
             "kube-proxy on {node} sends it to an endpoint of Service {service}.",
             node=node.name,
@@ -269,7 +284,36 @@ class _EntranceSearch:
         )
         requested = split_port(self.request.backend)[0]
         for endpoint in sorted(endpoints, key=lambda endpoint: endpoint.address != requested):
-            yield Entrance(node, endpoint.address, why, port=endpoint.ports[port.name])
+            yield Entrance(
+                node,
+                endpoint.address,
+                why,
+                port=endpoint.ports[port.name],
+                dialled=self._dialled(service, port, nodes[node.name].ip(family)),
+            )
+
+    def _dialled(self, service: Service, port: ServicePort, node_address: str) -> str:
+        if self.destination.kind != "service":
+            return with_port(
+                next(ip for ip in self.destination.ips if ip in self.targets), self.request.dst_port
+            )
+        external = service_endpoint(service.raw).outside
+        return (
+            with_port(node_address, port.node_port) if port.node_port else with_port(external[0], port.port)
+        )
+
+    def _by_host_port(self, node: Endpoint) -> Iterator[Entrance]:
+        """Yield the entrances by which the CNI plugin portmap forwards a hostPort. It keeps the client's address."""
+        wanted = (self.request.dst_port, self.request.protocol.upper())
+        dialled = with_port(next(ip for ip in node.ips if ip in self.targets), self.request.dst_port)
+        for pod in map(Pod, self.cluster.objects(PODS, field_selector=f"spec.nodeName={node.name}")):
+            address = nics_of_pod(pod)[0].ip(6 if ":" in self.client.ips[0] else 4)
+            for port in pod.ports if pod.is_running and address and not pod.host_network else ():
+                if (port.host_port, port.protocol) == wanted:
+                    why = tr("It is a hostPort of {pod}.", pod=pod.key)
+                    yield Entrance(
+                        replace(node, ips=self.client.ips), address, why, port=port.port, dialled=dialled
+                    )
 
 
 def _node_with_local_endpoint(
@@ -279,7 +323,7 @@ def _node_with_local_endpoint(
     with_endpoint = list(dict.fromkeys(endpoint.node for endpoint in endpoints if endpoint.node in nodes))
     name = entry_node or next(iter(with_endpoint or nodes))
     if name not in with_endpoint:
-        raise NotTraceableError(
+        raise NoLocalEndpointError(
             tr(
                 "{node} has no endpoint of Service {service}, and its externalTrafficPolicy is Local.",
                 node=name,

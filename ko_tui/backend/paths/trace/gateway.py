@@ -11,7 +11,7 @@ from ko_tui.backend.network.gateways.pods import FROM_VPC, GatewayPass, gateway_
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
-from ko_tui.ovn.output.nat_rules import NatPacket
+from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, split_port
 from ko_tui.ovn.verdict import Verdict
 
@@ -28,7 +28,7 @@ def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None
     kind, pod = behind_port
     source = trace.last_address("src") or packet.ip_src
     number = packet.dst_port if packet.protocol in PORT_PROTOCOLS else 0
-    flow = NatPacket(source, target, str(packet.protocol), number, mark=FROM_VPC)
+    flow = KernelPacket(source, target, str(packet.protocol), number, mark=FROM_VPC)
     try:
         gateway = read_gateway_pass(cluster, kind, pod, flow, cancel)
     except KoError as error:

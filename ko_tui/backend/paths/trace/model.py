@@ -70,11 +70,13 @@ class TracePlan(Struct, frozen=True):
     proxied: ProxiedService | None = (
         None  # if a proxy translates the Service; ``destination`` may be its endpoint
     )
+    sender: Endpoint | None = None  # the client, if the plan starts elsewhere
+    dialled: str = ""  # ADDRESS[:PORT] that the client connects to
 
     @property
     def client(self) -> Endpoint:
         """The source, also if the plan starts at the node whose proxy has translated its packet."""
-        return self.proxied.client if self.proxied else self.source
+        return self.sender or (self.proxied.client if self.proxied else self.source)
 
     @property
     def service(self) -> Endpoint:
@@ -150,6 +152,7 @@ class TraceResult(Struct, frozen=True, dict=True):
     balanced: Sequence[str] = ()  # the endpoints of the Service, if the traced packet does not show them
     continued: Continuation | None = None
     choices: tuple[ServiceEndpoint, ...] = ()  # of a Service with several endpoints
+    is_end_to_end: bool = False  # the connection was read from socket to socket, and works
 
     @classmethod
     def diagnosed(
@@ -202,13 +205,10 @@ class TraceResult(Struct, frozen=True, dict=True):
 
     @cached_property
     def diagnosis(self) -> Diagnosis:
-        """The diagnosis of the packet, with what the traces of its reply and of its OpenFlow add."""
-        diagnosis = self.packet_diagnosis
-        if self.return_path is not None and self.return_path.next_steps:
-            diagnosis = replace(diagnosis, next_steps=self.return_path.next_steps)
-        if self.datapath is not None:
-            diagnosis = diagnosis.after_openflow(self.datapath.sender_fault)
-        return diagnosis
+        """The diagnosis of the packet, with the next steps for its reply."""
+        if self.return_path is None or not self.return_path.next_steps or self.is_end_to_end:
+            return self.packet_diagnosis
+        return replace(self.packet_diagnosis, next_steps=self.return_path.next_steps)
 
     @cached_property
     def explained(self) -> ExplainedTrace:
@@ -311,6 +311,7 @@ class ReturnPath(Struct, frozen=True):
             if not (self.why or continues) and part.diagnosis.verdict is Verdict.UNKNOWN:
                 finding = part.diagnosis.deciding
                 return replace(
-                    finding, title=tr("Delivered, but the reply may be lost. {why}", why=finding.title)
+                    finding,
+                    title=tr("OVN allows the request, but the reply may be lost. {why}", why=finding.title),
                 )
         return None

@@ -13,17 +13,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
-from ko_tui.backend.access.source import Cancel, NotInSnapshotError
-from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import unread_finding
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.flows.openflow import flows_by_cookie
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.state.chassis import node_of_tunnel, tunnel_address
 from ko_tui.backend.model.state.northd import ovn_version
-from ko_tui.backend.model.state.routes import route_to
 from ko_tui.backend.model.state.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
-from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto_choice import packet_to_backend
 from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
@@ -33,17 +28,18 @@ from ko_tui.backend.paths.trace.ofproto_passes import (
     describe_end,
     end_of,
     name_lookups,
+    output_ports,
     read_lookups,
     tunnelled_copies,
 )
-from ko_tui.errors import ClusterError, KoError, PolicyRefusal
+from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.daemon_errors import STUCK, tool_timed_out
 from ko_tui.ovn.output.ofproto_trace import OfTrace, parse
-from ko_tui.ovn.output.sent_packets import SentPacket
+from ko_tui.ovn.output.sent_packets import SentPacket, sent_packets
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED
-from ko_tui.ovn.packet import IP_PROTOCOLS, Packet, Protocol
+from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import nearest
 
@@ -67,7 +63,12 @@ class NoTraceInTime(NoDatapathTrace):
 
 
 def trace_datapath(
-    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, seconds: int = SECONDS
+    cluster: Cluster,
+    result: TraceResult,
+    *,
+    cancel: Cancel | None = None,
+    seconds: int = SECONDS,
+    retries: int = NEIGHBOUR_ATTEMPTS,
 ) -> DatapathTrace:
     """Trace the packet of a logical trace through the nodes' OpenFlow, and compare both traces.
 
@@ -84,25 +85,25 @@ def trace_datapath(
         raise NoDatapathTrace(
             tr("{key} is not on any node.", key=source.key), tr("Trace from a running pod.")
         )
-    tracer = _Tracer(cluster, result, cancel or Cancel(), seconds)
+    tracer = _Tracer(cluster, result, cancel, seconds, retries)
     ports = tracer.ports_of(node)
     source_port = ports.of(source)
     trace = tracer.run(ports, source_port)
     trace = replace(trace, passes=_with_names(cluster, trace.passes, result.explained))
-    trace = _compare(trace, result.explained)
-    if result.diagnosis.of_packet.facts.get("is_inside_pod"):
-        return trace
-    return replace(trace, sender_fault=_check_sender(cluster, result.plan, source_port))
+    return _compare(trace, result.explained)
 
 
 class _Tracer:
     """Runs ofproto/trace pass by pass."""
 
-    def __init__(self, cluster: Cluster, result: TraceResult, cancel: Cancel, seconds: int) -> None:
+    def __init__(
+        self, cluster: Cluster, result: TraceResult, cancel: Cancel | None, seconds: int, retries: int
+    ) -> None:
         self._cluster = cluster
         self._result = result
         self._cancel = cancel
         self._seconds = seconds
+        self._retries = retries
         self._passes: list[NodePass] = []
         self._commands: list[CommandRun] = []
         self._tunnelled: dict[str, SentPacket] = {}  # by the last pass
@@ -183,11 +184,12 @@ class _Tracer:
         flow = packet.openflow(port.number)
         if isinstance(packet, Packet):
             flow += _connection_fields(packet, self._result.flows)
-        options = [word for state in ct_states for word in ("--ct-next", state)]
+        states = [*ct_states, *["trk,est"] * _CT_STATES][:_CT_STATES]
+        options = [word for state in states for word in ("--ct-next", state)]
         argv = ("ovs-appctl", f"--timeout={self._seconds}", "ofproto/trace", *options, BRIDGE, flow)
         traced, run = self._run(ports.node, argv)
-        for _attempt in range(NEIGHBOUR_ATTEMPTS):  # a trace makes the switch send an ARP request
-            if not traced.no_neighbour or self._cancel.wait(NEIGHBOUR_SECONDS):
+        for _attempt in range(self._retries):  # a trace makes the switch send an ARP request
+            if not traced.no_neighbour or (self._cancel or Cancel()).wait(NEIGHBOUR_SECONDS):
                 break
             traced, run = self._run(ports.node, argv)
         self._commands.append(run)
@@ -195,6 +197,9 @@ class _Tracer:
         self._tunnelled = tunnelled_copies(traced)
         tunnel_nodes = {address: node_of_tunnel(self._cluster, address) for address in self._tunnelled}
         lookups = read_lookups(traced)
+        copies = [*self._tunnelled.values()] or [
+            copy for block in traced.blocks for copy in sent_packets(block)
+        ]
         return NodePass(
             ports.node,
             port.number,
@@ -207,6 +212,8 @@ class _Tracer:
             end_text=describe_end(traced, lookups, ports, tunnel_nodes),
             slow_path=traced.slow_path,
             no_neighbour=traced.no_neighbour,
+            outputs=output_ports(lookups, ports),
+            sent=next(reversed(copies), None),
         )
 
     def _run(self, node: str, argv: tuple[str, ...]) -> tuple[OfTrace, CommandRun]:
@@ -288,28 +295,3 @@ def _compare(trace: DatapathTrace, logical: ExplainedTrace) -> DatapathTrace:
     return compare_with_logical(
         trace, logical.stages, verdict, unbound=not reasons.isdisjoint((UNBOUND, UNCONNECTED))
     )
-
-
-def _check_sender(cluster: Cluster, plan: TracePlan, port: SwitchPort) -> Finding | None:
-    """Return a finding if the kernel of the sending pod has no route for the packet."""
-    source = plan.source
-    if source.kind != "pod" or not port.netns or plan.packet.protocol not in IP_PROTOCOLS:
-        return None
-    try:
-        cni = cluster.cni(source.node)
-        if not route_to(cluster, cni, plan.packet.ip_dst, netns=port.netns).hop:
-            return verdict_finding(
-                "pod_route",
-                Verdict.DROPPED,
-                tr(
-                    "{end} has no route to {target}, so it sends no packet.",
-                    end=source.key,
-                    target=plan.packet.ip_dst,
-                ),
-                tr("Check the routes in {end}: ip route", end=source.key),
-            )
-    except (NotInSnapshotError, PolicyRefusal):  # the trace then makes no claim about the inside of the pod
-        pass
-    except KoError as error:
-        return unread_finding(UnreadError.of(error, tr("The network of {pod}", pod=source.key)))
-    return None

@@ -11,7 +11,11 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.model.finding import Finding
 
 if TYPE_CHECKING:
+    from ko_tui.backend.model.state.switch_ports import SwitchPort
     from ko_tui.ovn.output.ofproto_trace import OfRule
+    from ko_tui.ovn.output.sent_packets import SentPacket
+
+NODE_DIFFERS = "node_differs"  # the key of the verdict that a node does not follow the logical flows
 
 Fit = Literal["same", "quiet", "other-flow", "follows", "parts", ""]
 """How a lookup compares with the logical trace.
@@ -80,6 +84,8 @@ class NodePass(Struct, frozen=True):
     slow_path: Sequence[str] = ()
     no_neighbour: str = ""  # the tunnel's next hop, if it did not reply to ARP
     assumed: bool = False  # it continues with the logical trace's choice of a bucket, not with the switch's
+    outputs: Sequence[SwitchPort] = ()  # of br-int
+    sent: SentPacket | None = None  # the last copy that leaves; the one in a tunnel, if there is one
 
 
 class DatapathTrace(Struct, frozen=True):
@@ -93,7 +99,6 @@ class DatapathTrace(Struct, frozen=True):
     findings: Sequence[Finding] = ()  # the differences; the fact ``stage`` is an index into the logical trace
     notes: Sequence[str] = ()
     commands: Sequence[CommandRun] = ()
-    sender_fault: Finding | None = None  # why the kernel of the sending pod does not send the packet
 
     @property
     def nodes(self) -> tuple[str, ...]:

@@ -7,7 +7,7 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.state.switch_ports import BRIDGE, SwitchPorts
+from ko_tui.backend.model.state.switch_ports import BRIDGE, SwitchPort, SwitchPorts
 from ko_tui.backend.paths.trace.ofproto_model import NodePass, PassEnd, TableLookup
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
@@ -154,8 +154,12 @@ def _named(lookup: TableLookup, flows: LogicalFlows, release: OvnVersion | None)
 
 
 def _output_labels(lookups: Iterable[TableLookup], ports: SwitchPorts) -> list[str]:
+    return [port.label for port in output_ports(lookups, ports)]
+
+
+def output_ports(lookups: Iterable[TableLookup], ports: SwitchPorts) -> list[SwitchPort]:
     """Return the ports of br-int that these lookups send the packet to, in order and each once."""
     actions = (action for lookup in lookups if lookup.bridge == BRIDGE for action in lookup.rule.actions)
     targets = (action.removeprefix("output:") for action in actions if action.startswith("output:"))
     numbers = dict.fromkeys(map(int, filter(str.isdecimal, targets)))
-    return [ports.by_number[number].label if number in ports.by_number else str(number) for number in numbers]
+    return [ports.by_number.get(number, SwitchPort(str(number), number, "")) for number in numbers]

@@ -30,7 +30,12 @@ from ko_tui.backend.model.state.services import host_of, not_an_endpoint
 from ko_tui.backend.model.state.static_routes import unused_routes
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_nodes
-from ko_tui.backend.network.services.proxy import ProxiedService, chosen_receiver, proxied_service
+from ko_tui.backend.network.services.proxy import (
+    ProxiedService,
+    ServiceProxy,
+    chosen_receiver,
+    proxied_service,
+)
 from ko_tui.backend.paths.diagnosis.expected_acls import PortFilter
 from ko_tui.backend.paths.diagnosis.rules import endpoints_decide
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS
@@ -63,7 +68,7 @@ from ko_tui.ovn.verdict import Verdict
 NEW_CONNECTION = ("new",) * 4  # every pass through conntrack finds a new connection, as kubectl ko assumes
 UNKNOWN_MAC = "00:00:00:00:00:00"  # for a receiver whose MAC address cannot be found
 _FAMILY_OF_PROTOCOL = {Protocol.ARP_REQUEST: 4, Protocol.ARP_REPLY: 4, Protocol.ND_NS: 6}
-_ECHO_REPLY = {4: 0, 6: 129}  # ICMP types (RFC 792, RFC 4443)
+ECHO_REPLY = {4: 0, 6: 129}  # ICMP types (RFC 792, RFC 4443)
 _DHCP_CLIENT_PORT = {67: 68, 547: 546}  # by the server's UDP port (RFC 2131 4.1, RFC 8415 7.2)
 _ALL_DHCP_SERVERS = {67: "255.255.255.255", 547: "ff02::1:2"}
 
@@ -169,6 +174,9 @@ class _Planner:
         self.reasons: list[FieldReason] = []
         self.warnings: list[str] = []
         self.proxied: ProxiedService | None = None
+        self.asked = request
+        self.outside = source if source.kind == "address" else None
+        self.dialled = ""
 
     def plan(self) -> TracePlan:
         if self.source.kind == "address":
@@ -176,7 +184,9 @@ class _Planner:
         _require_valid(self.source.key, self.source.ips, is_plain_address)
         _require_valid(self.destination.key, self.destination.ips, is_plain_address)
         _require_valid(self.source.key, [self.request.src_mac or self.source.mac], _is_full_mac)
-        packet = self._through_proxy(self._packet_without_next_hop())
+        packet = self._packet_without_next_hop()
+        self.dialled = self.dialled or with_port(packet.ip_dst, packet.dst_port or None)
+        packet = self._through_proxy(packet)
         try:
             next_hop = choose_mac(self.cluster, self.request, self.source, self.destination, packet.ip_dst)
         except NoDestinationMacError as error:
@@ -198,6 +208,7 @@ class _Planner:
 
         entrance = find_entrance(self.cluster, request, self.source, self.destination)
         self.source = entrance.source
+        self.dialled = entrance.dialled
         self.destination = find_endpoint(self.cluster, entrance.address, request.namespace)
         is_translated = request.backend in (entrance.address, f"{entrance.address}:{entrance.port}")
         self.request = replace(
@@ -228,7 +239,7 @@ class _Planner:
             dst_port=self._destination_port(),
             ttl=request.ttl,
             tcp_flags=request.tcp_flags,
-            icmp_type=_ECHO_REPLY[family] if is_echo_reply else None,
+            icmp_type=ECHO_REPLY[family] if is_echo_reply else None,
             ct=request.ct or NEW_CONNECTION,
         )
 
@@ -249,7 +260,9 @@ class _Planner:
             )
         backend = self._backend(packet)
         return TracePlan(
-            request=request,
+            request=self.asked,
+            sender=self.outside,
+            dialled=self.dialled,
             packet=replace(packet, eth_dst=next_hop.mac),
             source=source,
             destination=self.destination,
@@ -305,10 +318,7 @@ class _Planner:
         is_on_link = target not in source.ips and in_networks(target, source.cidr)
         if not (is_on_link or self.request.protocol is Protocol.ARP_REQUEST):
             return source.ip(family)
-        join_addresses = (
-            ip for ip in source.ips if in_networks(ip, source.cidr) and (":" in ip) == (family == 6)
-        )
-        return next(join_addresses, source.ip(family))
+        return source.subnet_ip(family)
 
     def _dhcp_discovery_address(self) -> str:
         """Return the source address of a DHCP request to all servers; "" for other packets, such as a renewal."""
@@ -373,6 +383,14 @@ class _Planner:
         why = tr("An endpoint of {key}, which is translated outside OVN.", key=proxied.service.key)
         self._because(N_("dst IP"), host, why)
         self._because(N_("dst port"), port, why)
+        if (
+            self.source.kind == "node"
+            and proxied.proxy is not ServiceProxy.CILIUM
+            and not self.request.src_ip
+        ):
+            self.reasons = [reason for reason in self.reasons if reason.field != "src IP"]
+            packet = replace(packet, ip_src=self.source.subnet_ip(packet.family))
+            self._because(N_("src IP"), packet.ip_src, tr("The node masquerades connections to Services."))
         return replace(packet, ip_dst=host, dst_port=int(port))
 
     def _requested_among(self, endpoints: Sequence[str], family: int) -> str:

@@ -8,6 +8,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.model.names.lookup import find_endpoint, known_port
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.network.services.proxy import ProxiedService
@@ -15,13 +16,19 @@ from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, TO_PROXY
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.packet import split_port
 
 
 def plan_to_endpoint(cluster: Cluster, plan: TracePlan, proxied: ProxiedService, endpoint: str) -> TracePlan:
     """Return the plan of the same connection to another endpoint. Raises as ``plan_between`` does."""
     request = replace(plan.request, backend=endpoint, dst_mac="")
-    return plan_between(cluster, request, proxied.client, proxied.service)
+    return plan_between(cluster, request, proxied.client, _dialled(plan, proxied))
+
+
+def _dialled(plan: TracePlan, proxied: ProxiedService) -> Endpoint:
+    """Return the Service, or the address of the node with its NodePort."""
+    address = split_port(plan.dialled)[0]
+    return Endpoint("address", address, ips=(address,)) if proxied.node else proxied.service
 
 
 def trace_past_proxy(result: TraceResult, trace: Callable[[TracePlan], TraceResult]) -> TraceResult:
@@ -35,9 +42,8 @@ def trace_past_proxy(result: TraceResult, trace: Callable[[TracePlan], TraceResu
         return result
     cluster = result.model.cluster
     key = f"node//{result.diagnosis.deciding.facts['node']}"
-    node = known_port(cluster, result.traced.outputs[0])
+    node = known_port(cluster, key.replace("node//", NODE_PORT))
     node = node or cluster.cache.get(key, partial(find_endpoint, cluster, key, "")).value
-    node = replace(node, ips=tuple(ip for ip in node.ips if in_networks(ip, node.cidr)) or node.ips)
     request = replace(
         plan.request,
         source=key,
@@ -48,11 +54,11 @@ def trace_past_proxy(result: TraceResult, trace: Callable[[TracePlan], TraceResu
         src_mac="",
         dst_mac="",
     )
-    from_node = plan_between(cluster, request, node, proxied.service)
+    from_node = plan_between(cluster, request, node, _dialled(plan, proxied))
     text = tr(
         "OVN delivers the packet of {client} to node {node}, which forwards it from {address}. The trace "
         "starts there.",
-        client=proxied.client.key,
+        client=proxied.client.display_key,
         node=node.name,
         address=from_node.packet.ip_src,
     )

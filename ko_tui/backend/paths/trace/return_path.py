@@ -22,7 +22,7 @@ from ko_tui.backend.model.names.lookup import (
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
 from ko_tui.backend.paths.diagnosis.model import NextStep
-from ko_tui.backend.paths.diagnosis.next_steps import delivered_step, next_step
+from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.backend.paths.trace.plan import plan_between
@@ -103,7 +103,7 @@ def _steps_after_reply(result: TraceResult, responder: Endpoint) -> tuple[NextSt
     steps = result.packet_diagnosis.next_steps
     if not steps or responder.kind not in ("pod", "vm"):
         return ()
-    return (*steps[:-1], with_cluster_options(delivered_step("answered", responder.key), result.model))
+    return (*steps[:-1], with_cluster_options(next_step("answered", pod=responder.key), result.model))
 
 
 def has_traceable_reply(result: TraceResult) -> bool:
@@ -127,7 +127,7 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
         drops = (
             part.diagnosis.of_packet for part in reply.parts if part.diagnosis.verdict is Verdict.DROPPED
         )
-        return next((drop.title for drop in drops if is_of_problem(drop)), "")
+        return next((drop.title for drop in drops if is_of_problem(drop)), "") or _why_ignored(reply, request)
     explained = reply.whole
     if difference := reply.parts[-1].diagnosis.network_difference:
         return difference.title  # the route that the reply takes instead is not at fault
@@ -142,6 +142,21 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
         return tr("it goes to {port}, which also has the address {address}", port=ports, address=target)
     source = explained.last_packet.get(f"ip{family}.src", "")
     return tr("it leaves via {port} with the source address {source}", port=ports, source=source)
+
+
+def _why_ignored(reply: TraceResult, request: TraceResult) -> str:
+    """Return why the client's socket does not accept a reply; "" if it does, or if NAT was not simulated."""
+    packet = request.plan.packet
+    source = reply.traced.last_address("src")
+    if request.connections is None or request.continued or source in ("", packet.ip_dst):
+        return ""
+    if request.traced.last_address() == packet.ip_dst:
+        return ""
+    return tr(
+        "it comes from {source}, not {address}, so the client ignores it",
+        source=source,
+        address=packet.ip_dst,
+    )
 
 
 def reply_request(cluster: Cluster, result: TraceResult, known: Mapping[str, Endpoint] = {}) -> TraceRequest:

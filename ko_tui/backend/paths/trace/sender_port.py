@@ -22,6 +22,14 @@ class NoSenderPortError(NotTraceableError):
     exit_code = 1
 
 
+class NoLocalEndpointError(NotTraceableError):
+    """A node drops the packet before OVN, because of ``externalTrafficPolicy: Local``."""
+
+    title = N_("Dropped at the node")
+    reason = "no_local_endpoint"
+    exit_code = 1
+
+
 def sender_port_error(cluster: Cluster, plan: TracePlan) -> NotTraceableError:
     """Return the error for a plan whose first port is missing: NoSenderPortError if that is certainly a fault."""
     source = plan.source

@@ -74,7 +74,9 @@ def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | No
         result = _trace_to(cluster, plan.request, endpoint, cancel)
     diagnosis = result.packet_diagnosis
     if needs_summary:
-        diagnosis = _with_summary(cluster, result, checks, _headline(service, problems, len(endpoints)))
+        diagnosis = _with_summary(
+            cluster, result, checks, endpoints_headline(service, problems, len(endpoints))
+        )
         diagnosis = _with_unread_nodes(diagnosis, service, nodes)
     flows = replace(result.flows, endpoints=dict(problems))
     return replace(result, flows=flows, packet_diagnosis=diagnosis, choices=choices)
@@ -150,7 +152,7 @@ def _with_unchecked_endpoints(cluster: Cluster, result: TraceResult, error: KoEr
     if not result.diagnosis.arrives:
         return result
     title = tr(
-        "Delivered to one of {count} endpoints. The others could not be traced: {why}",
+        "OVN allows it to reach one of {count} endpoints. The others could not be traced: {why}",
         count=len(endpoints),
         why=error.what,
     )
@@ -225,7 +227,8 @@ def _better_endpoint(result: TraceResult, choices: Sequence[ServiceEndpoint], *,
     return first.address if shown is None or is_needless_hairpin else ""
 
 
-def _headline(service: str, problems: Problems, count: int) -> str:
+def endpoints_headline(service: str, problems: Problems, count: int) -> str:
+    """Return how many of ``count`` endpoints respond."""
     responding = sum(not problem for problem in problems.values())
     if len(problems) < count:
         return tr(
@@ -242,7 +245,7 @@ def _headline(service: str, problems: Problems, count: int) -> str:
             count=count,
             respond=responding,
         )
-    return tr("Delivered: {count} of {count} endpoints of {end} are reachable.", end=service, count=count)
+    return tr("OVN allows it to reach {count} of {count} endpoints of {end}.", end=service, count=count)
 
 
 def _with_summary(

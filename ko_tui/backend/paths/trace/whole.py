@@ -8,6 +8,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep
+from ko_tui.backend.paths.trace.address_resolution import blocked_resolution
 from ko_tui.backend.paths.trace.crashed_checks import trace_check, with_crashes
 from ko_tui.backend.paths.trace.endpoint_selection import with_selection_note
 from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
@@ -84,11 +86,24 @@ def with_return_path(cluster: Cluster, result: TraceResult, *, cancel: Cancel | 
     except (ExecCancelledError, RequestCancelledError):
         raise
     except KoError as error:
-        title = tr("Delivered, but the reply could not be traced: {why}", why=error.what)
+        title = tr("OVN allows the request, but the reply could not be traced: {why}", why=error.what)
         return result.with_verdict(
             verdict_finding("reply_not_traced", Verdict.UNKNOWN, title, error.next_step)
         )
     return result.with_verdict(path.doubt) if path and path.doubt else replace(result, return_path=path)
+
+
+@trace_check
+def with_address_resolution(cluster: Cluster, result: TraceResult) -> TraceResult:
+    """Return a working trace as lost if OVN blocks the ARP or ND of either end."""
+    if not result.works or result.connections is None or result.continued:
+        return result
+    ends = (result, result.return_path.result) if result.return_path else (result,)
+    for end in ends:
+        if loss := blocked_resolution(cluster, end.plan):
+            diagnosis = Diagnosis((loss,), next_steps=(NextStep(loss.key, loss.next_step),))
+            return replace(result, packet_diagnosis=diagnosis, return_path=None, choices=())
+    return result
 
 
 def cluster_of(cluster: Cluster, part: TraceResult) -> Cluster:

@@ -1,0 +1,164 @@
+"""The network stack of a node or pod, as kube-ovn-cni sees it. Each part is read when it is first needed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import TypeVar
+
+from msgspec import Struct
+
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.pods import netns_output
+from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.state.iptables import FILTERING_TABLES, IPTABLES_TABLES, NO_NFTABLES, read_iptables
+from ko_tui.backend.model.state.routes import Link, parse_links
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.i18n import tr
+from ko_tui.ovn.linux import listings
+from ko_tui.ovn.linux.matches import IpSet, parse_ipsets
+from ko_tui.ovn.linux.netfilter import Table, parse_tables
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.linux.routing import Route, best_route, find_route, parse_routes
+
+T = TypeVar("T")
+
+IGNORE_PINGS = {4: "net.ipv4.icmp_echo_ignore_all", 6: "net.ipv6.icmp.echo_ignore_all"}
+_IPVS_DEVICE = "kube-ipvs0"  # without it, ipvsadm would only load its kernel module
+_PARSE_ROUTES = {family: partial(parse_routes, family=family) for family in (4, 6)}
+
+
+class Stack(Struct, frozen=True):
+    """One IP family of the network namespace ``netns``, or of the node itself. All methods raise UnreadError."""
+
+    model: Model
+    node: str
+    netns: str
+    family: int
+
+    def links(self) -> Sequence[Link]:
+        """Return the devices with their addresses."""
+        return self._read(parse_links, "ip", "addr", "show")
+
+    def routes(self) -> Sequence[Route]:
+        """Return the routes of all tables."""
+        return self._read(
+            _PARSE_ROUTES[self.family], "ip", f"-{self.family}", "route", "show", "table", "all"
+        )
+
+    def route(self, packet: KernelPacket) -> Route:
+        """Return the route that the rules and tables select for a packet."""
+        return find_route(self._routing_rules(), self.routes(), packet)
+
+    def is_local(self, address: str) -> bool:
+        """Return whether packets for an address stay in this stack."""
+        route = best_route(self.routes(), "local", address)
+        return route is not None and route.type == "local"
+
+    def neighbour(self, address: str, device: str) -> listings.Neighbour:
+        """Return the ARP or NDP entry of an address."""
+        return listings.find_neighbour(self._neighbours(), address, device)
+
+    def device_settings(self) -> Mapping[str, Mapping[str, str]]:
+        """Return ``forwarding`` and ``rp_filter`` of each device, and of ``all``."""
+        return self._read(listings.parse_netconf, "ip", f"-{self.family}", "netconf")
+
+    def ignores_pings(self) -> bool:
+        """Return whether echo requests get no reply."""
+        return bool(self._read(int, "cat", f"/proc/sys/{IGNORE_PINGS[self.family].replace('.', '/')}"))
+
+    def tables(self, name: str) -> Sequence[Table]:
+        """Return the table of each variant of iptables that has one with this name."""
+        return [
+            table
+            for table in self.model.read(_tables, self, () if self.netns else (name,))
+            if table.name == name
+        ]
+
+    def ipsets(self) -> Mapping[str, IpSet]:
+        """Return the sets that iptables rules can refer to."""
+        return self._read(parse_ipsets, "ipset", "save")
+
+    def nft_tables(self) -> Sequence[str]:
+        """Return the tables of nftables that iptables does not show. The image has no nft to list their rules."""
+        try:
+            tables = self._read(listings.parse_nft_tables, *LIST_NFT_TABLES)
+        except UnreadError as error:
+            if NO_NFTABLES in error.reason:
+                return ()
+            raise
+        own, other = ("ip6", "ip") if self.family == 6 else ("ip", "ip6")
+        return [
+            name
+            for family, name in tables
+            if family not in (other, "bridge") and not (family == own and name in IPTABLES_TABLES)
+        ]
+
+    def virtual_servers(self) -> Mapping[tuple[str, str], Sequence[str]]:
+        """Return the endpoints that kube-proxy has given IPVS, by protocol and ``ADDRESS:PORT``."""
+        if all(link.name != _IPVS_DEVICE for link in self.links()):
+            return {}
+        return self._read(listings.parse_virtual_servers, "ipvsadm", "-Sn")
+
+    def listeners(self) -> Sequence[listings.Listener]:
+        """Return the listening TCP and UDP sockets."""
+        return self._read(listings.parse_listeners, "ss", "-Hlntu")
+
+    def qdiscs(self) -> Sequence[str]:
+        """Return the line of tc(8) for each queueing discipline."""
+        lines = self._read(str.splitlines, "tc", "-s", "qdisc", "show")
+        return [line.strip() for line in lines if line.startswith("qdisc ")]
+
+    def tc_filters(self, device: str, direction: str) -> str:
+        """Return the ``ingress`` or ``egress`` filters of a device, as tc(8) prints them."""
+        return self.run("tc", "-s", "filter", "show", "dev", device, direction).stdout
+
+    def reads(self, protocol: str = "") -> Iterator[SlowRead]:
+        """Yield the reads for a packet of a ``protocol``; without one, for a tunnel, which meets no NAT or socket."""
+        reads: list[Callable[[], object]] = [
+            self.links,
+            self.routes,
+            self._routing_rules,
+            self._neighbours,
+            self.device_settings,
+            self.nft_tables,
+            self.qdiscs,
+            *(partial(self.tables, name) for name in FILTERING_TABLES),
+        ]
+        if not self.netns:
+            reads.append(self.ipsets)
+        if protocol:
+            reads += (
+                partial(self.tables, "nat"),
+                self.ignores_pings if protocol == "icmp" else self.listeners,
+            )
+        return (SlowRead(read, self.node) for read in reads)
+
+    def run(self, *argv: str) -> CommandRun:
+        """Return the output of a command in the namespace."""
+        return netns_output(self.model, self.node, self.netns, argv)
+
+    def _routing_rules(self) -> str:
+        return self.run("ip", f"-{self.family}", "rule", "show").stdout
+
+    def _neighbours(self) -> str:
+        return self.run("ip", f"-{self.family}", "neigh").stdout
+
+    def _read(self, parse: Callable[[str], T], *argv: str) -> T:
+        parsed: T = self.model.read(_parsed, self, parse, argv)
+        return parsed
+
+
+def _parsed(model: Model, stack: Stack, parse: Callable[[str], T], argv: Sequence[str]) -> T:
+    try:
+        return parse(stack.run(*argv).stdout)
+    except ValueError:
+        raise UnreadError(
+            tr("The output of {program} has an unknown format.", program=argv[0]), node=stack.node
+        ) from None
+
+
+def _tables(model: Model, stack: Stack, names: Sequence[str]) -> Sequence[Table]:
+    return parse_tables(read_iptables(stack.run, stack.family, names))

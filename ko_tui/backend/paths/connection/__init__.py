@@ -1,0 +1,1 @@
+"""One connection from socket to socket: through the kernels of pods and nodes, OVN, OpenFlow and the tunnels."""

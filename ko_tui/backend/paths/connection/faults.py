@@ -1,0 +1,217 @@
+"""The ways in which a kernel loses a packet. ``{place}`` is the pod or node."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.connection.record import PathEnds
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.model import PathPart
+from ko_tui.ovn.verdict import Verdict
+
+
+class Fault(NamedTuple):
+    """The texts of a loss. ``brief`` is for its row on the rail."""
+
+    key: str
+    part: PathPart
+    brief: str
+    title: str
+    advice: str
+    verdict: Verdict = Verdict.DROPPED
+
+    def at(self, place: str, **values: object) -> PathEnds:
+        """Return the end of a path by this fault."""
+        values["place"] = place
+        finding = verdict_finding(
+            self.key, self.verdict, tr(self.title, **values), tr(self.advice, **values), **values
+        )
+        return PathEnds.by(self.part, place, tr(self.brief, **values), finding)
+
+
+_LIST_ROUTES = N_("List the routes in {place}: ip -{family} rule; ip -{family} route show table all")
+_LIST_RULES = N_("List the rules in {place}: {iptables}-save -c -t {table}")
+_LIST_SOCKETS = N_("List the sockets in {place}: ss -lntup")
+_LIST_QDISCS = N_("List the queues in {place}: tc -s qdisc show dev {device}")
+_NO_ROUTE = N_("no route to {address}")
+
+NO_ROUTE = Fault(
+    "kernel.no_route", "route", _NO_ROUTE, N_("{place} has no route to {address}."), _LIST_ROUTES
+)
+REJECTING_ROUTE = Fault(
+    "kernel.rejecting_route",
+    "route",
+    _NO_ROUTE,
+    N_("A route in {place} rejects packets to {address}: {route}"),
+    _LIST_ROUTES,
+)
+UNKNOWN_ROUTE = Fault(
+    "kernel.unknown_route",
+    "route",
+    N_("route to {address} unknown"),
+    N_("The route from {place} to {address} cannot be followed: {route}"),
+    _LIST_ROUTES,
+    Verdict.UNKNOWN,
+)
+WRONG_ROUTE = Fault(
+    "kernel.wrong_route",
+    "route",
+    N_("wrong route to {address}"),
+    N_("{place} has a wrong route to {address}: {route}"),
+    _LIST_ROUTES,
+)
+OWN_ADDRESS = Fault(
+    "kernel.own_address",
+    "route",
+    N_("{address} is its own address"),
+    N_("{place} also has the address {address}, on {device}, so it cannot exchange packets with its owner."),
+    N_("List the addresses in {place}: ip addr show"),
+)
+NO_FORWARDING = Fault(
+    "kernel.no_forwarding",
+    "route",
+    N_("forwarding is off"),
+    N_("{place} does not have the address {address}, and forwarding is off: {setting} is 0."),
+    N_("Check in {place}: ip addr show; sysctl {setting}"),
+)
+REVERSE_PATH = Fault(
+    "kernel.reverse_path",
+    "route",
+    N_("dropped by rp_filter"),
+    N_("rp_filter in {place} drops packets from {address} on {device}. The route back is: {route}"),
+    _LIST_ROUTES,
+)
+DEVICE_DOWN = Fault(
+    "kernel.device_down",
+    "device",
+    N_("{device} is down"),
+    N_("Interface {device} of {place} is down."),
+    N_("Check in {place}: ip link show {device}"),
+)
+NO_ARP = Fault(
+    "kernel.no_arp",
+    "neighbour",
+    N_("ARP is off on {device}"),
+    N_("ARP is off on interface {device} of {place}."),
+    DEVICE_DOWN.advice,
+)
+SILENT_HOP = Fault(
+    "kernel.silent_hop",
+    "neighbour",
+    N_("{address} does not reply"),
+    N_("Next hop {address} does not reply to ARP or ND from {place}. The route is: {route}"),
+    _LIST_ROUTES,
+)
+WRONG_NEIGHBOUR = Fault(
+    "kernel.wrong_neighbour",
+    "neighbour",
+    N_("wrong MAC address for {address}"),
+    N_("The neighbour entry for {address} in {place} has the MAC address {mac}, not {expected}."),
+    N_("List the entries in {place}: ip neigh show {address}"),
+)
+WRONG_MAC = Fault(
+    "kernel.wrong_mac",
+    "device",
+    N_("{device} has another MAC address"),
+    N_("OVN sends the packet to the MAC address {mac}, but {device} of {place} has {expected}."),
+    DEVICE_DOWN.advice,
+)
+QUEUE_DROPS = Fault(
+    "kernel.qdisc",
+    "device",
+    N_("dropped by tc on {device}"),
+    N_("Traffic control in {place} drops packets on {device}: {rule}"),
+    _LIST_QDISCS,
+)
+QUEUE_DROPS_SOME = QUEUE_DROPS._replace(verdict=Verdict.PARTLY)
+TC_FILTER = Fault(
+    "kernel.tc_filter",
+    "device",
+    N_("a tc filter on {device} may drop it"),
+    N_("A tc filter on {device} in {place} drops some or all packets."),
+    N_("List the filters in {place}: tc -s filter show dev {device} {direction}"),
+    Verdict.UNKNOWN,
+)
+FIREWALL = Fault(
+    "kernel.firewall",
+    "firewall",
+    N_("dropped in chain {chain}"),
+    N_("Dropped by iptables in {place}: {rule}"),
+    _LIST_RULES,
+)
+FIREWALL_AT_RANDOM = Fault(
+    "kernel.firewall",
+    "firewall",
+    FIREWALL.brief,
+    N_("iptables in {place} drops some packets: {rule}"),
+    _LIST_RULES,
+    Verdict.PARTLY,
+)
+FIREWALL_UNKNOWN = Fault(
+    "kernel.unknown_rule",
+    "firewall",
+    N_("may be dropped in chain {chain}"),
+    N_("iptables in {place} may drop it. This rule cannot be evaluated: {rule}"),
+    _LIST_RULES,
+    Verdict.UNKNOWN,
+)
+NO_PROXY_RULE = Fault(
+    "kernel.no_proxy_rule",
+    "nat",
+    N_("no rule for {target}"),
+    N_("{place} has no kube-proxy rule that sends {target} to an endpoint of Service {service}."),
+    N_("Check kube-proxy on that node: kubectl get pods -n kube-system -o wide -l k8s-app=kube-proxy"),
+)
+NO_REAL_SERVER = Fault(
+    "kernel.no_real_server",
+    "nat",
+    N_("no endpoint for {target}"),
+    N_("IPVS in {place} has no endpoint for {target}."),
+    N_("List the virtual servers in {place}: ipvsadm -Ln"),
+)
+NO_MASQUERADE = Fault(
+    "kernel.no_masquerade",
+    "nat",
+    N_("no rule translates {address}"),
+    N_("{place} sends it out with the pod's address {address}, although subnet {subnet} has natOutgoing."),
+    N_("kube-ovn-cni writes the missing iptables rules. Check it on that node: ko-tui why {place}"),
+)
+NO_LISTENER = Fault(
+    "kernel.no_listener",
+    "socket",
+    N_("{port} is closed"),
+    N_("No process in {place} listens on {port}. Open ports: {others}."),
+    _LIST_SOCKETS,
+)
+WRONG_TARGET_PORT = NO_LISTENER._replace(
+    advice=N_("Check spec.ports[].targetPort: kubectl get service -n {namespace} {name} -o yaml")
+)
+OTHER_ADDRESS = Fault(
+    "kernel.other_listener",
+    "socket",
+    N_("{port} is open only on {bound}"),
+    N_("{place} listens on {port} only at {bound}, not at {address}."),
+    N_("Make the application listen on {address}, or on all addresses."),
+)
+FULL_BACKLOG = Fault(
+    "kernel.full_backlog",
+    "socket",
+    N_("the queue of {port} is full"),
+    N_("The process that listens on {port} in {place} does not accept connections: its queue is full."),
+    _LIST_SOCKETS,
+)
+IGNORES_PINGS = Fault(
+    "kernel.ignores_pings",
+    "socket",
+    N_("ignores pings"),
+    N_("{place} ignores pings: {setting} is 1."),
+    N_("Trace a TCP or UDP port instead."),
+)
+WRONG_REPLY = Fault(
+    "kernel.wrong_reply",
+    "socket",
+    N_("no socket for the reply"),
+    N_("{place} gets it from {source}, but the client expects it from {expected}."),
+    N_("Check that the request and the reply pass the same NAT."),
+)

@@ -1,0 +1,149 @@
+"""The pods, nodes and other machines that a connection passes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.pods import pod_netns, uses_host_kernel
+from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.stack import Stack
+from ko_tui.backend.model.state.routes import Link
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.paths.connection import faults
+from ko_tui.backend.paths.connection.kernel import Kernel, Routed
+from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
+from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.linux.routing import Route
+
+JOIN_DEVICE = "ovn0"
+
+
+class Host(NamedTuple):
+    """A sender or receiver with its NICs in OVN. A VM, a sandbox or a machine outside has no readable ``kernel``.
+
+    The methods raise PathEnds.
+    """
+
+    name: str
+    nics: Sequence[Endpoint]
+    kernel: Kernel | None
+
+    @property
+    def is_node(self) -> bool:
+        return self.nics[0].kind == "node"
+
+    def send(self, packet: KernelPacket) -> Routed:
+        """Return where the packet of a socket goes."""
+        if self.kernel is None:
+            return Routed(
+                replace(packet, source=packet.source or self.nics[0].ip(packet.family)), Route("unicast")
+            )
+        with reading("route", self.name):
+            return self.kernel.send(packet)
+
+    def receive(self, packet: KernelPacket, nic: Endpoint, mac: str) -> Routed:
+        """Return where a packet goes that OVN delivers to a NIC, with the destination ``mac``."""
+        if self.kernel is None:
+            if not in_networks(packet.destination, ",".join(nic.ips)):
+                raise PathEnds
+            return Routed(packet, Route("local"))
+        with reading("route", self.name):
+            link = self.link_of(nic)
+            if link is None:
+                raise UnreadError(
+                    tr("No interface has the addresses of {port}.", port=nic.lsp), is_error=True
+                )
+            if mac and link.mac != mac:
+                raise faults.WRONG_MAC.at(self.name, device=link.name, mac=mac, expected=link.mac)
+            return self.kernel.receive(packet, link.name)
+
+    def receive_from_network(self, packet: KernelPacket, address: str) -> Routed:
+        """Return where a packet goes that the physical network delivers to the device with an address."""
+        if self.kernel is None:
+            raise PathEnds
+        with reading("route", self.name):
+            stack = self.kernel.stack
+            back = stack.route(KernelPacket(address, packet.source, packet.protocol, 0))
+            own = (
+                link.name
+                for link in stack.links()
+                if address in link.addresses and link.uses_arp and link.mac
+            )
+            return self.kernel.receive(packet, next(own, back.device))
+
+    def link_of(self, nic: Endpoint) -> Link | None:
+        """Return the device of a NIC."""
+        links = self.kernel.stack.links() if self.kernel else ()
+        if self.is_node:
+            return next((link for link in links if link.name == JOIN_DEVICE), None)
+        candidates = (link for link in links if link.mac == nic.mac or set(link.addresses) & set(nic.ips))
+        return max(candidates, key=lambda link: (link.mac == nic.mac, bool(link.addresses)), default=None)
+
+    def nic_of(self, device: str) -> Endpoint | None:
+        """Return the NIC behind a device; None if that does not lead into OVN."""
+        if self.kernel is None:
+            return self.nics[0]
+        return next((nic for nic in self.nics if (link := self.link_of(nic)) and link.name == device), None)
+
+
+class Hosts:
+    """The hosts of one connection. Each keeps its conntrack entries from the request to the reply."""
+
+    def __init__(self, model: Model, packet: KernelPacket, record: PathRecord) -> None:
+        self._model = model
+        self._packet = packet
+        self._record = record
+        self._by_name: dict[str, Host] = {}
+
+    def of(self, nic: Endpoint) -> Host:
+        """Return the host that has a NIC. Raises PathEnds."""
+        name = nic.pod_key if nic.kind == "attachment" else nic.display_key
+        if name not in self._by_name:
+            with reading("route", name):
+                self._by_name[name] = self._read(name, nic)
+        return self._by_name[name]
+
+    def _read(self, name: str, nic: Endpoint) -> Host:
+        stack = stack_of(self._model, nic, self._packet.family)
+        if stack is None:
+            why = (
+                tr("outside the cluster")
+                if nic.kind == "address"
+                else tr("its network stack is not in the node's kernel")
+            )
+            self._record.add("socket", name, tr("not read: {why}", why=why), "unread")
+            return Host(name, [nic], None)
+        self._model.read_ahead(stack.reads(self._packet.protocol))
+        pod = self._model.object(Pod, nic.pod_key) if nic.kind == "attachment" else None
+        others = nics_of_pod(pod) if pod else nic.attached
+        return Host(name, [nic, *(other for other in others if other.lsp)], Kernel(stack, name, self._record))
+
+
+def stack_of(model: Model, nic: Endpoint, family: int) -> Stack | None:
+    """Return the network stack that has a NIC; None if it cannot be entered. Raises UnreadError."""
+    if nic.kind == "node":
+        return Stack(model, nic.node, "", family)
+    try:
+        netns = pod_netns(model, nic)
+    except SkippedError:
+        return None
+    return Stack(model, nic.node, netns, family) if uses_host_kernel(model, nic) else None
+
+
+def prefetch_stacks(model: Model, nics: Iterable[Endpoint], family: int, protocol: str) -> None:
+    """Read the stacks of some NICs and of their nodes, with shared execs."""
+    reads: list[SlowRead] = []
+    for nic in nics:
+        with suppress(UnreadError):
+            if stack := stack_of(model, nic, family):
+                reads += (*stack.reads(protocol), *replace(stack, netns="").reads())
+    model.read_ahead(reads)

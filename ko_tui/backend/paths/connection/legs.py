@@ -1,0 +1,153 @@
+"""Trace the parts of a connection that are in OVN, each with the packet that a kernel really sends."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.names.lookup import find_destination
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.connection import faults
+from ko_tui.backend.paths.connection.hosts import Host
+from ko_tui.backend.paths.connection.kernel import Routed
+from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
+from ko_tui.backend.paths.diagnosis.model import KERNEL_ROUTES, LOST_REPLY
+from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
+from ko_tui.backend.paths.trace.connection_check import went_to
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.next_hop import choose_mac
+from ko_tui.backend.paths.trace.plan import ECHO_REPLY, NEW_CONNECTION, UNKNOWN_MAC
+from ko_tui.backend.paths.trace.return_path import REPLY_STATE, TCP_SYN_ACK
+from ko_tui.backend.paths.trace.run import run_trace
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.packet import Packet, Protocol
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.verdict import Verdict
+
+
+class Legs:
+    """The traces in OVN of one connection. ``predicted`` is the trace that was made without reading any kernel."""
+
+    def __init__(self, predicted: TraceResult, record: PathRecord) -> None:
+        self._predicted = predicted
+        self._cluster = predicted.model.cluster
+        self._record = record
+        self._connections = Tracker()
+        self._known = [predicted.plan.destination, predicted.plan.client]
+        self.passed: list[TraceResult] = []  # also those of ARP
+        self.last_request: TraceResult | None = None
+
+    def trace(self, host: Host, nic: Endpoint, routed: Routed) -> TraceResult:
+        """Return the trace of a packet that OVN passes on. Raises PathEnds and KoError."""
+        self._known.append(nic)
+        plan = self._plan(host, nic, routed.packet)
+        plan = replace(plan, packet=replace(plan.packet, eth_dst=self._next_hop_mac(host, plan, routed)))
+        if routed.packet.is_reply:
+            leg = run_trace(self._cluster, plan, connections=self._connections)
+        else:
+            leg = self.last_request = self._trace_request(plan)
+            self._remember(leg.connections or Tracker())
+        finding = leg.packet_diagnosis.of_packet
+        is_guess = finding.key in KERNEL_ROUTES and leg.flows.arrives
+        if finding.verdict in (Verdict.DELIVERED, Verdict.LEFT) or is_guess:
+            self.passed.append(leg)
+            return leg
+        if finding.verdict is Verdict.REPLIED:
+            raise PathEnds
+        if routed.packet.is_reply:
+            advice = next(iter(leg.whole.next_steps), "")
+            finding = verdict_finding(LOST_REPLY, finding.verdict, leg.whole.cause or finding.title, advice)
+        raise PathEnds(finding=finding)
+
+    def _trace_request(self, plan: TracePlan) -> TraceResult:
+        leg = self._predicted
+        if plan.packet != leg.plan.packet or leg.connections is None:
+            leg = run_trace(self._cluster, plan)
+        if not leg.traced.is_load_balanced or not leg.service_endpoints:
+            return leg
+        endpoint = self._record.choose(leg.service_endpoints)
+        if went_to(leg, endpoint):
+            return leg
+        return run_trace(self._cluster, replace(plan, lb_dst=endpoint, through_balancer=True))
+
+    def _remember(self, connections: Tracker) -> None:
+        for zone, entries in connections.copy().zones.items():
+            self._connections.zones.setdefault(zone, {}).update(entries)
+        self._connections.hairpins |= connections.hairpins
+
+    def _plan(self, host: Host, nic: Endpoint, sent: KernelPacket) -> TracePlan:
+        link = host.link_of(nic)
+        protocol = Protocol(sent.protocol)
+        packet = Packet(
+            nic.lsp,
+            nic.switch,
+            link.mac if link else nic.mac,
+            UNKNOWN_MAC,
+            protocol,
+            sent.source,
+            sent.destination,
+            sent.source_port,
+            sent.port,
+            ct=NEW_CONNECTION,
+        )
+        request = replace(self._predicted.plan.request, engine="local", backend="")
+        if sent.is_reply:
+            icmp_type = ECHO_REPLY[sent.family] if protocol is Protocol.ICMP else None
+            packet = replace(packet, ct=REPLY_STATE, tcp_flags=TCP_SYN_ACK, icmp_type=icmp_type)
+            request = replace(request, ct=REPLY_STATE)
+        return TracePlan(request, packet, nic, self._owner(sent, nic))
+
+    def _owner(self, packet: KernelPacket, sender: Endpoint) -> Endpoint:
+        """Return the destination of a packet; only its address if OVN is not meant to translate that of a Service."""
+        address = packet.destination
+        known = next((end for end in self._known if address in end.ips), None)
+        owner = known or find_destination(self._cluster, address, sender.namespace)
+        is_left_to_proxy = owner.kind == "service" and self._predicted.plan.proxied is not None
+        if is_left_to_proxy or (known is None and owner.vpc not in ("", sender.vpc)):
+            return Endpoint("address", address, ips=(address,))
+        return owner
+
+    def _next_hop_mac(self, host: Host, plan: TracePlan, routed: Routed) -> str:
+        link = host.link_of(plan.source)
+        if host.kernel is None or link is None:
+            return self._usual_mac(plan)
+        hop = routed.next_hop
+        entry = host.kernel.stack.neighbour(hop, link.name)
+        if not (link.uses_arp or entry.state == "PERMANENT"):
+            raise faults.NO_ARP.at(host.name, device=link.name)
+        resolution = resolve_address(self._cluster, plan, hop)
+        if entry.mac and resolution.mac not in ("", entry.mac) and not resolution.is_router(entry.mac):
+            raise faults.WRONG_NEIGHBOUR.at(host.name, address=hop, mac=entry.mac, expected=resolution.mac)
+        return entry.mac or self._resolved_mac(host, plan, routed, resolution)
+
+    def _resolved_mac(self, host: Host, plan: TracePlan, routed: Routed, resolution: Resolution) -> str:
+        if resolution.loss:
+            raise PathEnds(finding=resolution.loss)
+        if resolution.mac:
+            self.passed.append(resolution.trace)
+            return resolution.mac
+        if resolution.may_be_answered:
+            return self._usual_mac(plan)
+        raise faults.SILENT_HOP.at(
+            host.name, address=routed.next_hop, route=routed.route.description, family=plan.packet.family
+        )
+
+    def _usual_mac(self, plan: TracePlan) -> str:
+        predicted = self._predicted.plan.packet
+        if (predicted.inport, predicted.ip_dst) == (plan.packet.inport, plan.packet.ip_dst):
+            return predicted.eth_dst
+        return choose_mac(self._cluster, plan.request, plan.source, plan.destination, plan.packet.ip_dst).mac
+
+
+def delivered_packet(leg: TraceResult) -> KernelPacket:
+    """Return the packet of a trace after all translations."""
+    packet = leg.plan.packet
+    trace = leg.traced
+    return KernelPacket(
+        trace.last_address("src") or packet.ip_src,
+        trace.last_address() or packet.ip_dst,
+        str(packet.protocol),
+        int(trace.last_packet.get(f"{packet.protocol}.dst", packet.dst_port)),
+        source_port=int(trace.last_packet.get(f"{packet.protocol}.src", packet.src_port)),
+        is_reply=trace.is_reply,
+    )

@@ -1,0 +1,112 @@
+"""The record of a connection's path, and the ways in which it can end early."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.source import ProgramStartError
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.pods import is_out_of_reach
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.model import PathPart, PathStep, StepKind
+from ko_tui.ovn.packet import split_port
+from ko_tui.ovn.verdict import Verdict
+
+
+class PathEnds(Exception):
+    """The packet is not followed further. Without a ``finding``, that leaves the verdict to OVN."""
+
+    def __init__(self, step: PathStep | None = None, finding: Finding | None = None) -> None:
+        self.step = step
+        self.finding = finding
+
+    @classmethod
+    def by(cls, part: PathPart, place: str, brief: str, finding: Finding) -> PathEnds:
+        """Return the end for a finding, with a ``brief`` text for its row."""
+        return cls(
+            PathStep(part, place, brief, "drop" if finding.verdict is Verdict.DROPPED else "doubt"), finding
+        )
+
+
+class PathRecord:
+    """The steps of one connection. Where it can go to several ``endpoints``, it goes to ``endpoint`` or the first."""
+
+    def __init__(self, endpoint: str = "") -> None:
+        self.steps: list[PathStep] = []
+        self.endpoint = endpoint
+        self.endpoints: Sequence[str] = ()
+        self.finding: Finding | None = None
+        self.is_reply = False
+        self.has_ended_early = False
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether each part was read, and the reply reaches the client's socket."""
+        return not self.has_ended_early and all(step.kind != "unread" for step in self.steps)
+
+    def add(self, part: PathPart, place: str, text: str, kind: StepKind = "plain") -> None:
+        """Add a step once. Of the reply, only the unusual ones count."""
+        step = PathStep(part, place, text, kind)
+        if step not in self.steps and not (self.is_reply and kind in ("plain", "rewrite")):
+            self.steps.append(step)
+
+    def choose(self, endpoints: Sequence[str]) -> str:
+        """Return the ``ADDRESS:PORT`` that this connection is balanced to."""
+        wanted = (endpoint for endpoint in endpoints if self.endpoint in (endpoint, split_port(endpoint)[0]))
+        chosen = next(wanted, endpoints[0])
+        if not self.endpoints:
+            self.endpoints = endpoints
+            self.endpoint = chosen
+        return chosen
+
+    def insert(self, index: int, other: PathRecord) -> None:
+        """Insert the record of an earlier part of the path. If that loses the request, the later steps are removed."""
+        loss = other.finding
+        is_first_loss = loss is not None and loss.verdict is Verdict.DROPPED and not other.is_reply
+        later = [] if is_first_loss else self.steps[index:]
+        self.steps = list(dict.fromkeys((*self.steps[:index], *other.steps, *later)))
+        self.has_ended_early |= other.has_ended_early
+        self.finding = loss if is_first_loss else self.finding or loss
+
+    @contextmanager
+    def until_end(self) -> Iterator[None]:
+        """Record where the block ends the path. A certain loss is not replaced."""
+        try:
+            yield
+        except PathEnds as end:
+            self.has_ended_early = True
+            if end.step and end.step not in self.steps:
+                self.steps.append(end.step)
+            if end.finding and not (self.finding and self.finding.verdict is Verdict.DROPPED):
+                self.finding = _of_reply(end.finding) if self.is_reply else end.finding
+
+
+def _of_reply(finding: Finding) -> Finding:
+    title = tr("The reply may be lost. {why}", why=finding.title)
+    if finding.verdict is Verdict.DROPPED:
+        title = tr("The reply is lost. {why}", why=finding.title)
+    return replace(finding, title=title, facts={**finding.facts, "is_reply": True})
+
+
+@contextmanager
+def reading(part: PathPart, place: str) -> Iterator[None]:
+    """End the path if a read in the block fails. The verdict is unknown, unless that read is never possible here."""
+    try:
+        yield
+    except KoError as failure:
+        error = UnreadError.of(failure, place)
+        step = PathStep(part, place, tr("not read: {why}", why=error.what), "unread")
+        cause = error.cause
+        if not error.is_error or isinstance(cause, ProgramStartError) or (cause and is_out_of_reach(cause)):
+            raise PathEnds(step) from None
+        title = tr(
+            "The flows pass the packet, but its path was not checked: {name} could not be read.", name=place
+        )
+        raise PathEnds(step, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice)) from None

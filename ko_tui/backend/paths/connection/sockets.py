@@ -1,0 +1,50 @@
+"""Find the socket that gets a request."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.stack import IGNORE_PINGS
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.paths.connection import faults
+from ko_tui.backend.paths.connection.kernel import Kernel
+from ko_tui.i18n import tr
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.packet import with_port
+
+MAX_NAMED = 5  # other ports
+
+
+def accept(kernel: Kernel, packet: KernelPacket, destination: Endpoint) -> str:
+    """Return what takes a request that was sent to ``destination``. Raises PathEnds and UnreadError."""
+    if packet.protocol == "icmp":
+        if kernel.stack.ignores_pings():
+            raise faults.IGNORES_PINGS.at(kernel.place, setting=IGNORE_PINGS[packet.family])
+        return tr("replies to pings")
+    if packet.protocol == "sctp":
+        raise UnreadError(tr("SCTP sockets are not listed."))
+    port = f"{packet.protocol.upper()} {packet.port}"
+    listeners = kernel.stack.listeners()
+    on_port = [
+        socket for socket in listeners if (socket.protocol, socket.port) == (packet.protocol, packet.port)
+    ]
+    for socket in on_port:
+        if socket.accepts(packet.destination, packet.in_interface):
+            if socket.is_full:
+                raise faults.FULL_BACKLOG.at(kernel.place, port=port)
+            return tr("listens on {address}", address=with_port(socket.address, socket.port))
+    if on_port:
+        bound = ", ".join(
+            dict.fromkeys(f"{socket.address}%{socket.device}".rstrip("%") for socket in on_port)
+        )
+        raise faults.OTHER_ADDRESS.at(kernel.place, port=port, bound=bound, address=packet.destination)
+    nearest = sorted(listeners, key=lambda socket: (abs(socket.port - packet.port), socket.protocol))
+    others = list(dict.fromkeys(f"{socket.protocol.upper()} {socket.port}" for socket in nearest))
+    named = ", ".join(others[:MAX_NAMED]) + (", …" if others[MAX_NAMED:] else "")
+    fault = faults.WRONG_TARGET_PORT if destination.kind == "service" and others else faults.NO_LISTENER
+    raise fault.at(
+        kernel.place,
+        port=port,
+        others=named or tr("none"),
+        namespace=destination.namespace,
+        name=destination.name,
+    )

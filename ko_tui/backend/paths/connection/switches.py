@@ -1,0 +1,146 @@
+"""Check that the nodes' OpenFlow, devices and tunnels carry the packets that the logical flows pass."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from itertools import pairwise
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.nodes import bridge
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.stack import Stack
+from ko_tui.backend.paths.connection.devices import Direction, pass_device
+from ko_tui.backend.paths.connection.legs import delivered_packet
+from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
+from ko_tui.backend.paths.connection.tunnels import pass_tunnel
+from ko_tui.backend.paths.connection.walk import Walk
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.ofproto import trace_datapath
+from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
+from ko_tui.errors import KoError
+from ko_tui.i18n import join, plural, tr
+from ko_tui.ovn.explain.model import PathStep
+from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
+from ko_tui.ovn.verdict import Verdict
+
+SECONDS = 5  # for one ofproto/trace
+
+
+def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
+    """Add to the record of each walk what the nodes do with its packets. The traces on a node share their execs."""
+    legs = [leg for walk in walks for leg in _traceable(walk)]
+    traces = cluster.runner.gather(
+        [partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0) for leg in legs]
+    )
+    remaining = iter(traces)
+    for walk in walks:
+        _check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)])
+
+
+def _traceable(walk: Walk) -> list[TraceResult]:
+    """Leave out what ofproto/trace cannot follow: ND, which ovn-controller answers, and the flows of a hairpin."""
+    legs = (leg for leg in walk.legs.passed if leg.plan.packet.protocol is not Protocol.ND_NS)
+    return [leg for leg in legs if leg.plan.source.node and leg.plan.packet.inport not in leg.traced.outputs]
+
+
+def _receivers(leg: TraceResult) -> Sequence[str]:
+    """Return the ports that get the packet, or OVN's own reply to it."""
+    return leg.traced.outputs or [leg.plan.packet.inport]
+
+
+def _check_walk(walk: Walk, traces: Sequence[tuple[TraceResult, DatapathTrace | KoError]]) -> None:
+    record = PathRecord()
+    nodes: dict[str, None] = {}
+    for leg, outcome in traces:
+        record.is_reply = leg.traced.is_reply
+        with record.until_end(), reading("openflow", f"node/{leg.plan.source.node}"):
+            nodes |= dict.fromkeys(_check_leg(leg, outcome, record).nodes)
+        if record.finding:
+            break
+    record.steps = [step for step in record.steps if step.kind != "plain"]
+    if nodes and not record.has_ended_early:
+        text = plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes; tunnel ends OK")
+        record.steps.insert(0, PathStep("openflow", "", text))
+    walk.record.insert(walk.steps_before, record)
+
+
+def _check_leg(leg: TraceResult, trace: DatapathTrace | KoError, record: PathRecord) -> DatapathTrace:
+    if isinstance(trace, KoError):
+        raise trace
+    if trace.passes[-1].no_neighbour:
+        trace = trace_datapath(leg.model.cluster, leg, seconds=SECONDS)
+    _pass_veth(leg, trace.nodes[0], leg.plan.packet.inport, "ingress", record)
+    for before, after in pairwise(trace.passes):
+        if before.sent and before.sent.tunnel:
+            pass_tunnel(leg.model, before.sent.tunnel, before.node, after.node, record)
+    _check_end(leg, trace)
+    for port in _receivers(leg)[:1]:
+        _pass_veth(leg, trace.passes[-1].node, port, "egress", record)
+    return trace
+
+
+def _pass_veth(leg: TraceResult, node: str, port: str, direction: Direction, record: PathRecord) -> None:
+    interface = bridge(leg.model, node).by_port.get(port)
+    if interface and interface.kind in ("", "system"):
+        pass_device(
+            Stack(leg.model, node, "", leg.plan.packet.family),
+            f"node/{node}",
+            interface.name,
+            direction,
+            record,
+        )
+
+
+def _check_end(leg: TraceResult, trace: DatapathTrace) -> None:
+    """Judge by where the packet ends: other flows may lead to the same port."""
+    last = trace.passes[-1]
+    place = f"node/{last.node}"
+    is_on_provider_bridge = last.end == "delivered" and any(port.kind == "patch" for port in last.outputs)
+    arrives = last.end == "delivered" and any(port.lsp in _receivers(leg) for port in last.outputs)
+    changes = _changed_fields(leg, trace) if arrives else ""
+    if (arrives and not changes) or (is_on_provider_bridge and leg.traced.goes_to_physical_network):
+        return
+    if is_on_provider_bridge:
+        raise PathEnds(PathStep("openflow", place, tr("continues on the physical network"), "unread"))
+    if not (changes or _is_certain(leg, trace)):
+        why = next(iter(trace.notes), tr("it depends on conntrack or on a hash"))
+        raise PathEnds(PathStep("openflow", place, tr("not read: {why}", why=why), "unread"))
+    ends = tr("the packet is changed to {fields}", fields=changes) if changes else last.end_text
+    title = tr("Node {node} does not follow the logical flows: {ends}.", node=last.node, ends=ends)
+    details = [finding.evidence for finding in trace.findings[:1]] or trace.notes[:1]
+    advice = next((finding.next_step for finding in trace.findings), tr("List the lookups with --ovs."))
+    verdict = Verdict.UNKNOWN if last.end == "tunnel" else Verdict.DROPPED
+    finding = verdict_finding(NODE_DIFFERS, verdict, join(" ", (title, *details)), advice, node=last.node)
+    raise PathEnds.by("openflow", place, ends, finding)
+
+
+def _is_certain(leg: TraceResult, trace: DatapathTrace) -> bool:
+    """Return whether another end is a fault, and not a result of the NAT that ofproto/trace cannot repeat."""
+    last = trace.passes[-1]
+    if last.end not in ("dropped", "delivered", "tunnel", "controller"):
+        return False
+    packet = leg.plan.packet
+    if packet.protocol not in IP_PROTOCOLS or delivered_packet(leg).destination == packet.ip_dst:
+        return True
+    if leg.traced.is_reply:
+        return last.end == "dropped" and not any(lookup.logical for lookup in last.lookups)
+    is_assumed = any(node_pass.assumed for node_pass in trace.passes)
+    is_by_current_flow = any(lookup.logical for lookup in last.lookups[-1:])
+    if is_assumed:
+        return not (last.assumed and is_by_current_flow)
+    return not any(lookup.uses_group for lookup in trace.passes[0].lookups) or (
+        last.end == "dropped" and not is_by_current_flow
+    )
+
+
+def _changed_fields(leg: TraceResult, trace: DatapathTrace) -> str:
+    """Return the addresses and ports that the switch gives a value which they have nowhere in the logical trace."""
+    sent = trace.passes[-1].sent
+    changes = []
+    for name, first in leg.plan.packet.fields():
+        if sent and name.endswith((".src", ".dst")) and name != "eth.src":
+            value = sent.fields.get(openflow_name(name))
+            if value not in {None, str(first), *(stage.packet.get(name) for stage in leg.flows.stages)}:
+                changes.append(f"{name}={value}")
+    return ", ".join(changes)

@@ -1,0 +1,54 @@
+"""Pass packets from one node's kernel to another's. All functions raise PathEnds and UnreadError."""
+
+from __future__ import annotations
+
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import bridge, in_userspace
+from ko_tui.backend.model.stack import Stack
+from ko_tui.backend.model.state.switch_ports import switch_ports
+from ko_tui.backend.paths.connection import faults
+from ko_tui.backend.paths.connection.hosts import Host
+from ko_tui.backend.paths.connection.kernel import Kernel, Routed
+from ko_tui.backend.paths.connection.record import PathRecord
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.output.sent_packets import OuterHeader
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
+from ko_tui.ovn.verdict import Verdict
+
+_PORTS = {"geneve": ("udp", 6081), "vxlan": ("udp", 4789), "stt": ("tcp", 7471)}
+
+
+def pass_tunnel(model: Model, header: OuterHeader, sender: str, receiver: str, record: PathRecord) -> None:
+    """Pass the outer packet of a tunnel. In userspace, Open vSwitch does not use the kernel's routes and rules."""
+    protocol, port = _PORTS.get(bridge(model, sender).tunnel_type, _PORTS["geneve"])
+    packet = KernelPacket(header.src, header.dst, protocol, port, source_port=DEFAULT_SOURCE_PORT)
+    near, far = (
+        Kernel(Stack(model, node, "", packet.family), f"node/{node}", record, has_nat=False)
+        for node in (sender, receiver)
+    )
+    model.read_ahead((*near.stack.reads(), *far.stack.reads()))
+    if not in_userspace(model, sender):
+        routed = near.send(packet)
+        packet = routed.packet
+        if routed.is_local or switch_ports(model.cluster, receiver).tunnel_from(packet.source) is None:
+            raise faults.WRONG_ROUTE.at(
+                near.place, address=header.dst, route=routed.route.description, family=packet.family
+            )
+        check_neighbour(near, routed, far)
+    if not in_userspace(model, receiver):
+        Host(far.place, (), far).receive_from_network(packet, header.dst)
+
+
+def check_neighbour(kernel: Kernel, routed: Routed, peer: Kernel | None) -> None:
+    """Check the entry of a next hop on the physical network, which may be the node ``peer``."""
+    hop = routed.next_hop
+    entry = kernel.stack.neighbour(hop, routed.route.device)
+    links = peer.stack.links() if peer else ()
+    owner = next((link for link in links if hop in link.addresses), None)
+    if entry.is_unreachable:  # the entry outlasts the failure
+        fault = faults.SILENT_HOP._replace(verdict=Verdict.UNKNOWN)
+        raise fault.at(kernel.place, address=hop, route=routed.route.description, family=routed.packet.family)
+    if (
+        owner and entry.is_static and entry.mac not in {"", *(link.mac for link in links)}
+    ):  # proxy ARP is common
+        raise faults.WRONG_NEIGHBOUR.at(kernel.place, address=hop, mac=entry.mac, expected=owner.mac)

@@ -1,0 +1,220 @@
+"""Complete a trace with all that is outside of the logical flows, and give the verdict on the whole connection."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from ipaddress import ip_address
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.ports import known_receiver
+from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.paths.connection.hosts import prefetch_stacks
+from ko_tui.backend.paths.connection.switches import check_switches
+from ko_tui.backend.paths.connection.walk import Walk
+from ko_tui.backend.paths.diagnosis.details import with_cluster_options
+from ko_tui.backend.paths.diagnosis.install_rules import PROXY_NOTE
+from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, KERNEL_ROUTES, SERVICE_SUMMARY, NextStep
+from ko_tui.backend.paths.trace.crashed_checks import trace_check
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.service import endpoints_headline
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.model import PathStep
+from ko_tui.ovn.packet import BROADCAST, DEFAULT_TTL, IP_PROTOCOLS, TCP_SYN
+from ko_tui.ovn.verdict import Verdict, combined_verdict
+
+MAX_ENDPOINTS = 3  # that are followed to their sockets; each takes up to four execs
+
+
+def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
+    """Return whether kernels can be read, and the packet is the usual first one of a connection."""
+    request = plan.request
+    packet = plan.packet
+    if not cluster.live or cluster.options.mode == STRICT or packet.protocol not in IP_PROTOCOLS:
+        return False
+    if ip_address(packet.ip_dst).is_multicast or packet.eth_dst == BROADCAST:
+        return False
+    is_custom = request.ct or request.src_ip or request.src_mac or request.dst_mac or request.select_id
+    return not is_custom and (request.ttl, request.tcp_flags) == (DEFAULT_TTL, TCP_SYN)
+
+
+@trace_check
+@background_work()  # sends no ARP request
+def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
+    """Return a trace with the steps outside of OVN, and with their verdict."""
+    if result.continued or result.cluster or not can_read_path(cluster, result.plan):
+        return result
+    predicted = replace(result, model=current_model(cluster))
+    walks = _walk_endpoints(predicted)
+    if not _failure_stands(predicted, walks[0]):
+        check_switches(cluster, walks)
+    shown = min(walks, key=_badness)
+    if _failure_stands(predicted, shown):
+        return _with_steps(predicted, shown)
+    result = _with_steps(_real_trace(predicted, shown), shown)
+    if shown.record.finding:
+        return _with_summary(_with_loss(result, shown), walks)
+    return _with_success(result, walks)
+
+
+def _walk_endpoints(predicted: TraceResult) -> list[Walk]:
+    plan = predicted.plan
+    shown = predicted.traced.last_address()
+    is_single = predicted.works is False or bool(plan.request.backend)
+    if not is_single:
+        addresses = list(dict.fromkeys((shown, *map(host_of, predicted.service_endpoints))))[:MAX_ENDPOINTS]
+        receivers = (known_receiver(predicted.model, plan.destination, address) for address in addresses)
+        prefetch_stacks(predicted.model, (plan.client, *receivers), plan.packet.family, plan.packet.protocol)
+    first = Walk(predicted, plan.lb_dst or shown).run()
+    if plan.request.backend or _failure_stands(predicted, first):
+        return [first]
+    others = [endpoint for endpoint in first.record.endpoints if endpoint != first.record.endpoint]
+    return [first, *(Walk(predicted, endpoint).run() for endpoint in others[: MAX_ENDPOINTS - 1])]
+
+
+def _badness(walk: Walk) -> tuple[bool, bool, bool]:
+    finding = walk.record.finding
+    return finding is None, finding is None or finding.verdict is not Verdict.DROPPED, walk.record.is_whole
+
+
+def _sends_other_packet(predicted: TraceResult, walk: Walk) -> bool:
+    """Return whether a kernel gives OVN a packet with another port or address than was predicted."""
+    if walk.legs.last_request is None:
+        return walk.record.is_whole
+    real = walk.legs.last_request.plan.packet
+    assumed = predicted.plan.packet
+    if predicted.plan.proxied and not walk.record.endpoints:  # it has not reached the proxy
+        return False
+    return (real.inport, real.ip_src, real.ip_dst) != (assumed.inport, assumed.ip_src, assumed.ip_dst)
+
+
+def _failure_stands(predicted: TraceResult, walk: Walk) -> bool:
+    """Return whether the databases already show why the connection fails, or why that is unknown."""
+    if predicted.works or _sends_other_packet(predicted, walk):
+        return False
+    finding = walk.record.finding
+    if predicted.works is None and finding and finding.verdict is Verdict.DROPPED:
+        return False
+    key = predicted.diagnosis.of_packet.key
+    return not (key in KERNEL_ROUTES and walk.record.is_whole)
+
+
+def _real_trace(predicted: TraceResult, walk: Walk) -> TraceResult:
+    """Return the trace to show: the last part of the request in OVN."""
+    leg = walk.legs.last_request
+    if leg is None or leg is predicted or not (walk.record.finding or _sends_other_packet(predicted, walk)):
+        return predicted
+    old = predicted.plan
+    plan = replace(leg.plan, request=old.request, dialled=old.dialled, proxied=old.proxied, sender=old.client)
+    diagnosis = leg.packet_diagnosis.without_notes({"backend", *ENDPOINT_NOTES})
+    choices = predicted.choices if predicted.works else ()
+    return replace(leg, plan=plan, packet_diagnosis=diagnosis, choices=choices)
+
+
+def _with_steps(result: TraceResult, walk: Walk) -> TraceResult:
+    steps = walk.record.steps
+    count = walk.steps_before if walk.legs.last_request else len(steps)
+    diagnosis = result.packet_diagnosis
+    if walk.record.endpoints and walk.record.is_whole:
+        diagnosis = diagnosis.without_notes({PROXY_NOTE})
+    flows = replace(result.flows, steps_before=steps[:count], steps_after=steps[count:])
+    return replace(result, flows=flows, packet_diagnosis=diagnosis)
+
+
+def _with_loss(result: TraceResult, walk: Walk) -> TraceResult:
+    finding = walk.record.finding
+    diagnosis = result.packet_diagnosis.without_notes(ENDPOINT_NOTES)
+    if finding is None or finding == diagnosis.deciding:
+        return result
+    facts = {**finding.facts, "is_before_ovn": walk.legs.last_request is None}
+    step = with_cluster_options(NextStep(finding.key, finding.next_step), result.model)
+    kept = tuple(other for other in diagnosis.findings if other.key != SERVICE_SUMMARY)
+    diagnosis = replace(
+        diagnosis,
+        findings=(replace(finding, facts=facts), *kept),
+        causes=(),
+        next_steps=(step,) if step.text else (),
+    )
+    return replace(result, packet_diagnosis=diagnosis, return_path=None)
+
+
+def _with_summary(result: TraceResult, walks: Sequence[Walk]) -> TraceResult:
+    """Return a trace with the verdict on each endpoint. One loss that all of them have needs no summary."""
+    findings = {walk.record.endpoint: walk.record.finding for walk in walks}
+    endpoints = [] if result.plan.request.backend else walks[0].record.endpoints
+    problems = {
+        endpoint: finding.title if finding else ""
+        for endpoint, finding in findings.items()
+        if endpoints and (finding is None or finding.verdict is not Verdict.UNKNOWN)
+    }
+    choices = tuple(
+        replace(choice, responds=not problems[choice.address] if choice.address in problems else None)
+        for choice in result.choices
+    )
+    result = replace(result, choices=choices, flows=replace(result.flows, endpoints=problems))
+    if len({finding and finding.title for finding in findings.values()}) < 2:
+        return result
+    verdicts = [
+        _verdict(findings[endpoint]) if endpoint in findings else Verdict.UNKNOWN for endpoint in endpoints
+    ]
+    title = endpoints_headline(_service_name(result.plan), problems, len(endpoints))
+    causes = {finding.title: replace(finding, verdict=None) for finding in findings.values() if finding}
+    diagnosis = result.packet_diagnosis.preceded_by(
+        verdict_finding(SERVICE_SUMMARY, combined_verdict(verdicts), title)
+    )
+    return replace(result, packet_diagnosis=replace(diagnosis, causes=(*diagnosis.causes, *causes.values())))
+
+
+def _verdict(finding: Finding | None) -> Verdict:
+    return (finding.verdict or Verdict.UNKNOWN) if finding else Verdict.DELIVERED
+
+
+def _service_name(plan: TracePlan) -> str:
+    return plan.service.key if plan.service.kind == "service" else plan.dialled
+
+
+def _with_success(result: TraceResult, walks: Sequence[Walk]) -> TraceResult:
+    count = 1 if result.plan.request.backend else len(walks[0].record.endpoints)
+    if gaps := _gaps(result, walks, count):
+        return replace(result, flows=replace(result.flows, steps_after=[*result.flows.steps_after, *gaps]))
+    if not all(walk.record.is_whole for walk in walks):
+        return result
+    title = tr("Delivered to {ports}.", ports=walks[0].server)
+    if count > 1:
+        title = tr(
+            "Delivered: {count} of {count} endpoints of {end} are reachable.",
+            end=_service_name(result.plan),
+            count=count,
+        )
+    finding = verdict_finding(
+        "delivered", Verdict.DELIVERED, title, is_before_ovn=walks[0].legs.last_request is None
+    )
+    diagnosis = replace(
+        result.packet_diagnosis.without_notes(KERNEL_ROUTES).preceded_by(finding), causes=(), next_steps=()
+    )
+    return replace(
+        result,
+        packet_diagnosis=diagnosis,
+        is_end_to_end=True,
+        return_path=result.return_path if result.works else None,
+    )
+
+
+def _gaps(result: TraceResult, walks: Sequence[Walk], count: int) -> list[PathStep]:
+    """Return what was not read on the way to the endpoints that the trace does not show."""
+    shown = (*result.flows.steps_before, *result.flows.steps_after)
+    gaps = [
+        step for walk in walks for step in walk.record.steps if step.kind == "unread" and step not in shown
+    ]
+    if count > len(walks):
+        text = tr(
+            "{read} of {count} endpoints read; for another, use --backend", read=len(walks), count=count
+        )
+        gaps.append(PathStep("socket", "", text, "unread"))
+    return list(dict.fromkeys(gaps))

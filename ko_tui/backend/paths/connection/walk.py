@@ -1,0 +1,149 @@
+"""Follow a request from the client's socket to the server's, and its reply back."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.names.lookup import node_with_address
+from ko_tui.backend.model.ports import nic_of_port
+from ko_tui.backend.network.services.proxy import ServiceProxy
+from ko_tui.backend.paths.connection import faults
+from ko_tui.backend.paths.connection.expectations import check_exit, check_translated
+from ko_tui.backend.paths.connection.hosts import Host, Hosts
+from ko_tui.backend.paths.connection.kernel import Routed
+from ko_tui.backend.paths.connection.legs import Legs, delivered_packet
+from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
+from ko_tui.backend.paths.connection.sockets import accept
+from ko_tui.backend.paths.connection.tunnels import check_neighbour
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.model import PathStep
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.packet import split_port
+
+MAX_HOPS = 6  # ends a routing loop
+
+
+class Walk:
+    """One connection, to one endpoint if it is balanced. ``predicted`` is its trace from the databases alone.
+
+    ``steps_before`` is the number of steps before the last part of the request in OVN.
+    """
+
+    def __init__(self, predicted: TraceResult, endpoint: str) -> None:
+        self._model = predicted.model
+        self._plan = predicted.plan
+        self.record = PathRecord(endpoint)
+        self.legs = Legs(predicted, self.record)
+        self.steps_before = 0
+        self.server = ""
+        self._request = _first_packet(predicted, self.record)
+        self._hosts = Hosts(self._model, self._request, self.record)
+
+    def run(self) -> Walk:
+        """Follow the connection as far as possible, and return the walk."""
+        with self.record.until_end():
+            client = self._hosts.of(self._plan.client)
+            server, request = self._carry(*self._start(client))
+            self._accept(server, request)
+            self.record.is_reply = True
+            receiver, reply = self._carry(server, server.send(request.reply()))
+            if receiver is not client or reply.origin != self._request.target:
+                raise faults.WRONG_REPLY.at(receiver.name, source=reply.origin, expected=self._request.target)
+        return self
+
+    def _start(self, client: Host) -> tuple[Host, Routed]:
+        source = self._plan.source
+        if self._plan.client.kind != "address":
+            return client, client.send(self._request)
+        request = replace(self._request, source=self._plan.client.ips[0])
+        if source.kind == "address":
+            return client._replace(nics=[source]), client.send(request)
+        node = self._hosts.of(nic_of_port(self._model, source.lsp) or source)
+        if not node.is_node:
+            raise PathEnds
+        return node, node.receive_from_network(request, request.destination)
+
+    def _carry(self, host: Host, routed: Routed) -> tuple[Host, KernelPacket]:
+        """Return the host that keeps a packet, and the packet there."""
+        for _hop in range(MAX_HOPS):
+            with reading("route", host.name):
+                nic = None if routed.is_local else host.nic_of(routed.route.device)
+                if nic is None and host.is_node and host.kernel and not routed.packet.is_reply:
+                    check_translated(host.kernel, routed, self._plan.service)
+                if routed.is_local:
+                    self._check_owner(host, routed)
+                    return host, routed.packet
+                host, routed = self._through_ovn(host, nic, routed) if nic else self._by_network(host, routed)
+        raise _by_route(faults.WRONG_ROUTE, host, routed)
+
+    def _check_owner(self, host: Host, routed: Routed) -> None:
+        """End the path of a packet for one end of the connection that stays in another host."""
+        address = routed.packet.destination
+        end = self._plan.client if routed.packet.is_reply else self._plan.destination
+        is_own = any(address in nic.ips for nic in host.nics)
+        if end.lsp and address in end.ips and not is_own:
+            raise faults.OWN_ADDRESS.at(host.name, address=address, device=routed.route.device)
+
+    def _through_ovn(self, host: Host, nic: Endpoint, routed: Routed) -> tuple[Host, Routed]:
+        if not routed.packet.is_reply:
+            self.steps_before = len(self.record.steps)
+        leg = self.legs.trace(host, nic, routed)
+        ports = leg.traced.outputs
+        if len(ports) != 1 or leg.traced.goes_to_physical_network or leg.observed.gateway:
+            raise PathEnds
+        destination = leg.plan.destination
+        is_known = destination.lsp == ports[0] and destination.kind != "node"
+        receiver = destination if is_known else nic_of_port(self._model, ports[0])
+        if receiver is None:
+            raise PathEnds
+        host = self._hosts.of(receiver)
+        return host, host.receive(delivered_packet(leg), receiver, leg.traced.last_packet.get("eth.dst", ""))
+
+    def _by_network(self, host: Host, routed: Routed) -> tuple[Host, Routed]:
+        """Follow a packet that leaves by a device outside of OVN, to another node."""
+        if not host.is_node or host.kernel is None:
+            raise _by_route(faults.UNKNOWN_ROUTE, host, routed)
+        for address in dict.fromkeys((routed.next_hop, routed.packet.destination)):
+            if node := node_with_address(self._model.cluster, address):
+                peer = self._hosts.of(node)
+                check_neighbour(host.kernel, routed, peer.kernel)
+                return peer, peer.receive_from_network(routed.packet, address)
+        check_exit(host.kernel, routed, self._plan.client)
+        check_neighbour(host.kernel, routed, None)
+        raise PathEnds(
+            None
+            if routed.packet.is_reply
+            else PathStep(
+                "socket",
+                routed.packet.destination,
+                tr("not read: {why}", why=tr("outside the cluster")),
+                "unread",
+            )
+        )
+
+    def _accept(self, server: Host, request: KernelPacket) -> None:
+        self.server = server.name
+        if server.kernel is not None:
+            with reading("socket", server.name):
+                self.record.add("socket", server.name, accept(server.kernel, request, self._plan.service))
+
+
+def _by_route(fault: faults.Fault, host: Host, routed: Routed) -> PathEnds:
+    packet = routed.packet
+    return fault.at(
+        host.name, address=packet.destination, route=routed.route.description, family=packet.family
+    )
+
+
+def _first_packet(predicted: TraceResult, record: PathRecord) -> KernelPacket:
+    """Return the request of the client's socket. Cilium and session affinity are taken to send it to an endpoint."""
+    plan = predicted.plan
+    packet = plan.packet
+    is_by_cilium = plan.proxied is not None and plan.proxied.proxy is ServiceProxy.CILIUM
+    target = plan.dialled
+    if predicted.service_endpoints and (is_by_cilium or predicted.observed.is_affinity_repeat):
+        target = record.choose(predicted.service_endpoints)
+    address, port = split_port(target)
+    return KernelPacket("", address, str(packet.protocol), int(port or 0), source_port=packet.src_port)

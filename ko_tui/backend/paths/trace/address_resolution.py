@@ -1,0 +1,97 @@
+"""Trace the ARP request or neighbour solicitation that comes before a packet."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.diagnosis.cause import find_cause
+from ko_tui.backend.paths.trace.local import simulate_verdict
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, split_addresses
+from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Protocol, solicited_mac
+from ko_tui.ovn.verdict import Verdict
+
+_FILTERED = ("acl", "acl_default", "reject", "port_security")
+
+
+class Resolution(NamedTuple):
+    """The ``trace`` of a request for a MAC address, with OVN's own reply to it."""
+
+    trace: TraceResult
+
+    @property
+    def mac(self) -> str:
+        """The address in OVN's reply; "" without one."""
+        is_answered = self.trace.flows.verdict is Verdict.REPLIED
+        return self.trace.traced.last_packet.get("eth.src", "") if is_answered else ""
+
+    @property
+    def may_be_answered(self) -> bool:
+        """Whether a pod or a machine on a physical network may have the address."""
+        packet = self.trace.plan.packet
+        bindings = known_bindings(self.trace.model)
+        has_port = bindings.owners(packet.inport, packet.ip_dst) or bindings.virtual(
+            packet.inport, packet.ip_dst
+        )
+        return bool(has_port or bindings.localnet_of(packet.inport))
+
+    @property
+    def loss(self) -> Finding | None:
+        """The finding that a rule drops the request or its reply."""
+        trace = self.trace.traced
+        if trace.flows.verdict is not Verdict.DROPPED or trace.reason not in _FILTERED:
+            return None
+        cause = read_or(None, find_cause, trace, self.trace.model)
+        request = f"{trace.source.display_key} {trace.packet.ip_dst} {trace.packet.protocol}"
+        command = self.trace.model.cluster.options.add_cluster_flags(f"ko-tui trace {request}")
+        title = tr(
+            "{name} cannot resolve the MAC address of {address}: ARP or ND is blocked. {why}",
+            name=trace.source.display_key,
+            address=trace.packet.ip_dst,
+            why=(cause and cause.title) or trace.flows.headline,
+        )
+        return verdict_finding(
+            "arp_blocked", Verdict.DROPPED, title, tr("Trace the lookup: {command}", command=command)
+        )
+
+    def is_router(self, mac: str) -> bool:
+        """Return whether a MAC address is that of the sender's router, which forwards packets for any address."""
+        source = self.trace.plan.source
+        router = known_bindings(self.trace.model).gateway(source.lsp, f"{source.vpc}-{source.switch}")
+        return router is not None and router.mac == mac
+
+
+def resolve_address(cluster: Cluster, plan: TracePlan, address: str) -> Resolution:
+    """Simulate the request of a plan's sender for the MAC address of a neighbour. Raises KoError."""
+    is_ipv6 = ":" in address
+    packet = plan.packet
+    request = replace(
+        packet,
+        protocol=Protocol.ND_NS if is_ipv6 else Protocol.ARP_REQUEST,
+        eth_dst=solicited_mac(address) if is_ipv6 else BROADCAST,
+        ip_src=plan.source.subnet_ip(6 if is_ipv6 else 4) or packet.ip_src,
+        ip_dst=address,
+        ct=(),
+    )
+    neighbour = Endpoint("address", address, ips=(address,))
+    return Resolution(simulate_verdict(cluster, TracePlan(plan.request, request, plan.source, neighbour)))
+
+
+def blocked_resolution(cluster: Cluster, plan: TracePlan) -> Finding | None:
+    """Return the finding that a sender cannot resolve the next hop that Kube-OVN gave it. Raises KoError."""
+    source = plan.source
+    address = plan.packet.ip_dst
+    if plan.packet.protocol not in IP_PROTOCOLS or plan.request.dst_mac or address in source.ips:
+        return None
+    gateways = (ip for ip in split_addresses(source.gateway) if (":" in ip) == (":" in address))
+    hop = address if in_networks(address, source.cidr) else next(gateways, "")
+    return resolve_address(cluster, plan, hop).loss if hop else None

@@ -1,0 +1,102 @@
+"""Parse the neighbours, sockets, device settings, virtual servers and nftables tables of a kernel."""
+
+from __future__ import annotations
+
+import struct
+from itertools import pairwise
+from typing import NamedTuple
+
+from ko_tui.ovn.addresses import parse_address
+
+_NFT_FAMILIES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}  # NFPROTO_*
+_NFT_NEW_TABLE = 0x0A00
+_NETLINK_ERROR = 2
+# nlmsghdr (length, type), nfgenmsg (family), and the length of the first attribute, which is the name.
+_NFT_HEADER = struct.Struct("<IH10xB3xH2x")
+_IPVS_PROTOCOLS = {"-t": "tcp", "-u": "udp", "--sctp-service": "sctp"}
+
+
+class Neighbour(NamedTuple):
+    """An entry of the ARP or NDP table. ``mac`` is "" if it is not known."""
+
+    mac: str = ""
+    state: str = ""
+
+    @property
+    def is_unreachable(self) -> bool:
+        return self.state in ("FAILED", "INCOMPLETE")
+
+    @property
+    def is_static(self) -> bool:
+        return self.state in ("PERMANENT", "NOARP")
+
+
+def find_neighbour(text: str, address: str, device: str) -> Neighbour:
+    """Return an entry in the output of ``ip neigh``; an empty one if there is none."""
+    for line in text.splitlines():
+        if line.startswith(f"{address} dev {device} "):
+            words = line.split()
+            return Neighbour(dict(pairwise(words)).get("lladdr", ""), next(filter(str.isupper, words), ""))
+    return Neighbour()
+
+
+class Listener(NamedTuple):
+    """A listening socket. The ``address`` "*" stands for both families. ``device`` is the one that it is bound to."""
+
+    protocol: str
+    address: str
+    port: int
+    device: str = ""
+    is_full: bool = False  # its process does not accept the connections that wait
+
+    def accepts(self, address: str, device: str) -> bool:
+        """Return whether the socket gets packets for an address that arrive on a device."""
+        wildcard = "::" if ":" in address else "0.0.0.0"
+        is_bound = self.address in ("*", wildcard) or parse_address(self.address) == parse_address(address)
+        return is_bound and self.device in ("", device)
+
+
+def parse_listeners(text: str) -> list[Listener]:
+    """Return the sockets in the output of ``ss -Hlntu``."""
+    listeners = []
+    for line in text.splitlines():
+        protocol, _state, waiting, backlog, local, *_ = line.split()
+        host, _, port = local.rpartition(":")
+        address, _, device = host.replace("[", "").replace("]", "").partition("%")
+        is_full = protocol == "tcp" and int(waiting) > int(backlog)
+        if port.isdecimal():
+            listeners.append(Listener(protocol, address.removeprefix("::ffff:"), int(port), device, is_full))
+    return listeners
+
+
+def parse_netconf(text: str) -> dict[str, dict[str, str]]:
+    """Return the settings of each device, and of ``all``, in the output of ``ip netconf``."""
+    lines = (words for words in map(str.split, text.splitlines()) if len(words) > 1)
+    return {words[1]: dict(pairwise(words[2:])) for words in lines}
+
+
+def parse_virtual_servers(text: str) -> dict[tuple[str, str], list[str]]:
+    """Return the real servers that get new connections, by protocol and ``ADDRESS:PORT``, from ``ipvsadm -Sn``."""
+    servers: dict[tuple[str, str], list[str]] = {}
+    for words in map(str.split, text.splitlines()):
+        if len(words) > 2 and words[1] in _IPVS_PROTOCOLS:
+            real = servers.setdefault((_IPVS_PROTOCOLS[words[1]], words[2]), [])
+            options = dict(pairwise(words))
+            if "-r" in options and options.get("-w") != "0":
+                real.append(options["-r"])
+    return servers
+
+
+def parse_nft_tables(text: str) -> list[tuple[str, str]]:
+    """Return the family and name of each table in the reply to NFT_MSG_GETTABLE, in hex. Raises ValueError."""
+    reply = bytes.fromhex(text)
+    tables = []
+    while len(reply) >= _NFT_HEADER.size:
+        length, kind, family, name_length = _NFT_HEADER.unpack_from(reply)
+        if kind == _NETLINK_ERROR or length < _NFT_HEADER.size:
+            raise ValueError("NFT_MSG_GETTABLE")
+        if kind == _NFT_NEW_TABLE:
+            name = reply[_NFT_HEADER.size :][: name_length - 4].rstrip(b"\0")
+            tables.append((_NFT_FAMILIES.get(family, str(family)), name.decode(errors="replace")))
+        reply = reply[length:]
+    return tables
