@@ -48,10 +48,10 @@ def connectivity_lines(results: Sequence[ConnectivityResult], *, show_passed: bo
 
 
 def paths_summary(results: Sequence[ConnectivityResult]) -> str:
-    """Return ``12 of 12 paths as expected``, and how many tests and nodes were not checked."""
+    """Return ``12 of 12 paths as expected in OVN``, and how many tests and nodes were not checked."""
     count = sum(result.paths for result in results)
     passed = count - sum(result.failed for result in results)
-    text = tr("{passed:,} of {count:,} paths as expected", passed=passed, count=count)
+    text = tr("{passed:,} of {count:,} paths as expected in OVN", passed=passed, count=count)
     text = with_unknown(text, sum(len(result.unknown) for result in results), count)
     if unchecked := sum(result.error is not None for result in results):
         text = join(", ", (text, plural(unchecked, "{count} test not checked", "{count} tests not checked")))

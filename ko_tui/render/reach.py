@@ -62,14 +62,14 @@ def reach_summary(results: Sequence[Reach], *, brief: bool = False) -> str:
     partly = sum(result.partly for result in results)
     summary = plural(
         len(results),
-        "{reached:,} of {count:,} source can connect",
-        "{reached:,} of {count:,} sources can connect",
+        "OVN allows {reached:,} of {count:,} source",
+        "OVN allows {reached:,} of {count:,} sources",
         reached=reached,
     )
     if brief:
-        summary = tr("{count:,} of {total:,} can connect", count=reached, total=len(results))
+        summary = tr("OVN allows {count:,} of {total:,}", count=reached, total=len(results))
     elif only_ovn := sum(result.only_ovn for result in results):
-        summary = tr("{text} ({count:,} checked only in OVN)", text=summary, count=only_ovn)
+        summary = tr("{text} ({count:,} on nodes that were not queried)", text=summary, count=only_ovn)
     if partly and not brief:
         summary = tr("{text}, {count:,} partly", text=summary, count=partly)
     if brief and unknown < len(results):

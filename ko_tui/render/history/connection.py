@@ -19,17 +19,17 @@ if TYPE_CHECKING:
 # All by StateChange.works:
 TONES: dict[bool | None, Tone] = {True: "good", False: "bad", None: "warn"}
 _SINCE = {
-    True: N_("Working since {time}."),
+    True: N_("Allowed by OVN since {time}."),
     False: N_("Broken since {time}."),
     None: N_("Unknown since {time}."),
 }
 _SINCE_BEFORE = {
-    True: N_("Working since before {time}."),
+    True: N_("Allowed by OVN since before {time}."),
     False: N_("Broken since before {time}."),
     None: N_("Unknown since before {time}."),
 }
 _UNTIL = {
-    True: N_("Worked until {time}."),
+    True: N_("Allowed by OVN until {time}."),
     False: N_("Broken until {time}."),
     None: N_("Unknown until {time}."),
 }

@@ -15,7 +15,6 @@ from tests.support.faults import (
     kernel_reported_faults,
     kernel_silent_faults,
 )
-from tests.support.faults.making import Fault
 
 # The finding that states the cause of each fault. For firewalld it names only the place: the image has no nft.
 _KEYS = {

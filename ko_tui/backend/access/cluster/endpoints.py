@@ -15,9 +15,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.kinds.nodes import Node
-from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER, KubeObject
+from ko_tui.backend.model.state.pod_annotations import parse_attachments
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.util.sharing import shared
@@ -62,6 +63,8 @@ class Endpoint(Struct, frozen=True):
     outside: tuple[str, ...] = ()  # the load balancer addresses and externalIPs of a Service
     security_groups: tuple[str, ...] = ()
     attached: tuple[Endpoint, ...] = ()  # the other NICs of a pod, if this is its first
+    resolver: str = ""  # see PodSpec.resolver
+    has_default_route: bool = False  # an annotation gives it to this attachment
 
     @property
     def key(self) -> str:
@@ -112,13 +115,13 @@ class Endpoint(Struct, frozen=True):
         return next(own, self.ip(family))
 
     def nic_to(self, addresses: Iterable[str]) -> Endpoint:
-        """Return the NIC on which a pod sends to a receiver: the one in the receiver's subnet, else the first."""
+        """Return the NIC on which a pod sends to a receiver: the one in the receiver's subnet, else its default."""
         if not self.attached:
             return self
         for nic in (self, *self.attached):
             if nic.lsp and any(in_networks(address, nic.cidr) for address in addresses):
                 return nic
-        return self
+        return next((nic for nic in self.attached if nic.has_default_route and nic.ips), self)
 
 
 def by_address(endpoints: Iterable[Endpoint]) -> dict[str, list[Endpoint]]:
@@ -168,6 +171,7 @@ def nics_of_pod(pod: Pod) -> list[Endpoint]:
         ready=pod.is_ready,
         restarts=pod.restarts,
         uid=pod.uid,
+        resolver=pod.spec.resolver,
         workload=intern(workload_of(pod.raw)),
         ports=shared(tuple([_format_port(port.port, port.protocol, port.name) for port in pod.ports])),
     )
@@ -227,7 +231,16 @@ def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
         vlan=annotation("vlan_id", provider),
         why_untraceable=why_untraceable,
         security_groups=tuple(map(intern, split_addresses(annotation("security_groups", provider)))),
+        has_default_route=provider != DEFAULT_PROVIDER and _has_default_route(pod, provider),
     )
+
+
+def _has_default_route(pod: Pod, provider: str) -> bool:
+    """Return whether an annotation of Kube-OVN or of Multus puts the default route on an attachment."""
+    if pod.ovn_annotation("default_route", provider) == "true":
+        return True
+    networks = parse_attachments(pod, NETWORK_ANNOTATIONS[1], having="default-route") or ()
+    return any(provider.startswith(f"{network.name}.{network.namespace}.") for network in networks)
 
 
 def _nic_outside_ovn(pod: Pod, common: Endpoint) -> Endpoint:

@@ -11,6 +11,8 @@ from ko_tui.i18n import N_
 
 DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"
 NETWORK_ANNOTATIONS = (DEFAULT_NETWORK_ANNOTATION, "k8s.v1.cni.cncf.io/networks")
+CLUSTER_DNS = "cluster"
+NODE_DNS = "node"
 _NO_RESTART = N_("A new pod with this annotation gets no network.")
 
 
@@ -26,14 +28,11 @@ class PodSpec(Part, frozen=True):
     dns_config: DnsConfig = DnsConfig()
 
     @property
-    def uses_cluster_dns(self) -> bool:
-        """Whether the kubelet makes the cluster's DNS its first name server."""
-        return self.dns_policy not in ("Default", "None")
-
-    @property
-    def own_nameservers(self) -> tuple[str, ...]:
-        """The name servers that replace those of the cluster and of the node."""
-        return self.dns_config.nameservers if self.dns_policy == "None" else ()
+    def resolver(self) -> str:
+        """The first name server: CLUSTER_DNS, NODE_DNS or an address. It is "" in older snapshots."""
+        if self.dns_policy == "None":
+            return next(iter(self.dns_config.nameservers), NODE_DNS)
+        return NODE_DNS if self.dns_policy == "Default" else self.dns_policy and CLUSTER_DNS
 
 
 class PodStatus(Part, frozen=True):

@@ -27,6 +27,7 @@ _WITHOUT_WRITERS = ("ips", "endpointslices", "events")  # numerous, and written 
 class _Port(TypedDict, total=False):
     name: str
     containerPort: int
+    hostPort: int
     protocol: str
 
 
@@ -42,9 +43,15 @@ class _InitContainer(TypedDict, total=False):
     ports: list[_Port]
 
 
+class _DnsConfig(TypedDict, total=False):
+    nameservers: list[str]
+
+
 class _PodSpec(TypedDict, total=False):
     nodeName: str
     hostNetwork: bool
+    dnsPolicy: str
+    dnsConfig: _DnsConfig
     serviceAccountName: str
     containers: list[_Container]
     initContainers: list[_InitContainer]

@@ -18,7 +18,15 @@ from ko_tui.backend.commands.history.connection_history import (
     connection_history,
 )
 from ko_tui.backend.commands.history.effect import change_effect
-from ko_tui.backend.commands.query import Frontend, Query, Result, argument, connection_argument, option
+from ko_tui.backend.commands.query import (
+    Frontend,
+    Query,
+    Result,
+    Scope,
+    argument,
+    connection_argument,
+    option,
+)
 from ko_tui.backend.commands.trace.workloads import read_connection
 from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
 from ko_tui.backend.model.database_log.log import DatabaseLog
@@ -145,6 +153,7 @@ class WhenResult(Result, frozen=True):
     turns: Sequence[StateEntry]
     history: ConnectionHistory
     now: float
+    scope: Scope = "ovn"
 
     not_in_json: ClassVar = ("history", "now")
 

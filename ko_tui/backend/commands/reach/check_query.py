@@ -10,7 +10,7 @@ from typing import Annotated
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, argument, option
+from ko_tui.backend.commands.query import Frontend, Query, Result, Scope, all_ok, argument, option
 from ko_tui.backend.commands.reach.check_files import format_baseline, junit_xml
 from ko_tui.backend.model.doubts import doubts, doubts_among
 from ko_tui.backend.model.finding import Finding, Severity
@@ -28,6 +28,7 @@ class CheckResult(Result, frozen=True):
     """The result of each test, and a finding for each that did not pass. With ``--write`` there are no tests."""
 
     tests: Sequence[ConnectivityResult] = ()
+    scope: Scope = "ovn"
 
     def has_passed(self, test: ConnectivityResult) -> bool | None:
         """Return whether one of the tests has passed; None also if the whole result is in doubt."""

@@ -8,9 +8,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.cluster.object_cache import whole_object
-from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import PODS
+from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
@@ -65,9 +63,8 @@ def _trace_lookup(
     """Return the trace to the first name server of a pod; None if it has those of its node. Raises KoError."""
     if client.kind not in ("pod", "attachment") or client.host_network:
         return None
-    spec = Pod(whole_object(cluster.source, PODS, client.namespace, client.name)).spec
-    servers = [_DNS_SERVICE] if spec.uses_cluster_dns else list(filter(is_address, spec.own_nameservers))
-    if not servers:
+    server = _DNS_SERVICE if client.resolver in ("", CLUSTER_DNS) else client.resolver
+    if server != _DNS_SERVICE and not is_address(server):
         return None
-    plan = make_plan(cluster, TraceRequest(client.pod_key, servers[0], Protocol.UDP, 53, engine="local"))
+    plan = make_plan(cluster, TraceRequest(client.pod_key, server, Protocol.UDP, 53, engine="local"))
     return complete(trace_whole_path(cluster, None, plan))

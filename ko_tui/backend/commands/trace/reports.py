@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar, Literal
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from msgspec import UNSET, Struct, UnsetType, field
 
-from ko_tui.backend.commands.query import Result
+from ko_tui.backend.commands.query import Result, Scope
 from ko_tui.backend.model.finding import Finding
 
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
@@ -138,7 +138,7 @@ class TraceReport(FlowsReport, frozen=True, kw_only=True):
     """A packet between two endpoints. ``reason`` is the stable key of why it is lost, and "" if it is not."""
 
     reason: str
-    scope: Literal["end_to_end", "ovn"]
+    scope: Scope
     steps: Sequence[PathStep]
     traced: TraceOrigin
     continued: ContinuationRecord | UnsetType = UNSET

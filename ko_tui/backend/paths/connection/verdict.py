@@ -129,7 +129,7 @@ def _with_steps(result: TraceResult, walk: Walk) -> TraceResult:
 
 def _with_loss(result: TraceResult, walk: Walk) -> TraceResult:
     finding = walk.record.finding
-    diagnosis = result.packet_diagnosis.without_notes(ENDPOINT_NOTES)
+    diagnosis = result.packet_diagnosis.without_notes({*ENDPOINT_NOTES, PROXY_NOTE})
     if finding is None or finding == diagnosis.deciding:
         return result
     facts = {**finding.facts, "is_before_ovn": walk.legs.last_request is None}

@@ -78,7 +78,11 @@ def sender_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
 
 def may_leave_by_other_nic(trace: TracedPacket) -> bool:
     source = trace.source
-    if source.kind != "attachment" or in_networks(trace.packet.ip_dst, source.cidr):
+    if (
+        source.kind != "attachment"
+        or source.has_default_route
+        or in_networks(trace.packet.ip_dst, source.cidr)
+    ):
         return False
     return _is_routed_by_kernel(trace)
 
@@ -91,7 +95,11 @@ def receiver_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
     delivery = next(deliveries, None)
     if delivery is None or delivery.datapath == trace.source.switch or ".ovn" not in delivery.port:
         return None
-    if not trace.is_ordinary_request or not _is_routed_by_kernel(trace):
+    if (
+        trace.destination.has_default_route
+        or not trace.is_ordinary_request
+        or not _is_routed_by_kernel(trace)
+    ):
         return None
     title = tr(
         "Arrives via attachment NIC {port}, but the pod probably replies through its primary interface, "

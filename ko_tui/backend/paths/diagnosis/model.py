@@ -127,6 +127,7 @@ class Diagnosis(Struct, frozen=True):
             verdict=deciding.verdict,
             headline=deciding.title,
             hops=self._path(flows.hops),
+            nodes=flows.nodes[:1] if self.of_packet.facts.get("is_before_ovn") else flows.nodes,
             rule_verdict=None if is_by_flows else self.of_packet.verdict,
             reason=flows.reason if is_by_flows else self.of_packet.title,
             decided=flows.decided if is_by_flows else "",

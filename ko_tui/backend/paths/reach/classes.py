@@ -173,7 +173,10 @@ def _members(
         check_cancelled()
         kind = (
             (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway, endpoint.cidr, endpoint.vlan),
-            (endpoint.security_groups, tuple(nic.cidr for nic in endpoint.attached)),
+            (
+                endpoint.security_groups,
+                tuple((nic.cidr, nic.has_default_route) for nic in (endpoint, *endpoint.attached)),
+            ),
             settings(endpoint.node),
             conditions.get(endpoint.key),
             _outside_policies(cluster, endpoint),

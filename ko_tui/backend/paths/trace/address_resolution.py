@@ -8,18 +8,22 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.trace.local import simulate_verdict
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Protocol, solicited_mac
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
 
+_ONLY_IP = regex(r"(?:^|[ (])(?:ip[46]?|tcp|udp|sctp|icmp[46]?)\b")
 _FILTERED = ("acl", "acl_default", "reject", "port_security")
 
 
@@ -86,12 +90,26 @@ def resolve_address(cluster: Cluster, plan: TracePlan, address: str) -> Resoluti
     return Resolution(simulate_verdict(cluster, TracePlan(plan.request, request, plan.source, neighbour)))
 
 
-def blocked_resolution(cluster: Cluster, plan: TracePlan) -> Finding | None:
-    """Return the finding that a sender cannot resolve the next hop that Kube-OVN gave it. Raises KoError."""
+@fact("ACL")
+def _may_filter_arp(model: Model) -> bool:
+    """Return whether an ACL drops more than IP packets. Those that Kube-OVN makes of policies do not."""
+    rows = model.cluster.rows("nb", "ACL", ("action", "match")).value
+    matches = (str(row["match"]) for row in rows if row["action"] in ("drop", "reject"))
+    return any("arp" in match or not _ONLY_IP.search(match) for match in matches)
+
+
+def filtered_resolutions(request: TraceResult, reply: ReturnPath | None) -> list[Resolution]:
+    """Return how both ends resolve their usual next hops; none if no ACL can block that. Raises KoError."""
+    if request.connections is None or not read_or(False, _may_filter_arp, request.model):
+        return []
+    plans = (request.plan, reply.result.plan) if reply else (request.plan,)
+    return [resolve_address(request.model.cluster, plan, hop) for plan in plans if (hop := _next_hop(plan))]
+
+
+def _next_hop(plan: TracePlan) -> str:
     source = plan.source
     address = plan.packet.ip_dst
-    if plan.packet.protocol not in IP_PROTOCOLS or plan.request.dst_mac or address in source.ips:
-        return None
+    if plan.packet.protocol not in IP_PROTOCOLS or address in source.ips:
+        return ""
     gateways = (ip for ip in split_addresses(source.gateway) if (":" in ip) == (":" in address))
-    hop = address if in_networks(address, source.cidr) else next(gateways, "")
-    return resolve_address(cluster, plan, hop).loss if hop else None
+    return address if in_networks(address, source.cidr) else next(gateways, "")

@@ -19,6 +19,7 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.paths.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
 from ko_tui.backend.paths.diagnosis.model import LOST_REPLY
+from ko_tui.backend.paths.trace.address_resolution import filtered_resolutions
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.paths.trace.gateway import pass_gateway, requests_sent_back
 from ko_tui.backend.paths.trace.local import simulate_verdict
@@ -101,6 +102,11 @@ class ConnectionCheck:
         if gateway is not None or not self._traces_reply:
             return None  # a reply through the gateway is not traced
         path = trace_return_path(self._cluster, result, known=self._known, run=self._simulate_reply)
+        for resolution in filtered_resolutions(result, path):
+            self.steps += resolution.trace.steps
+            if loss := resolution.loss:
+                self.last_lost = resolution.trace
+                return loss
         if path is None or not path.why:
             return path.doubt if path else None
         title = tr("OVN allows the request, but the reply is lost: {reason}", reason=path.why)
