@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import pytest
 
-from tests.support.generated_faults.network import prepare
+from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import generate, judge
 from tests.support.lab.running import RunningLab
 
@@ -13,9 +15,9 @@ SEED, STATES = 1, 20
 
 
 @pytest.fixture(scope="module")
-def lab(changed_lab: RunningLab) -> RunningLab:
-    prepare(changed_lab)
-    return changed_lab
+def lab() -> Iterator[RunningLab]:
+    with ConnectedLab() as running:
+        yield running
 
 
 @pytest.mark.parametrize("number", range(STATES))

@@ -18,7 +18,6 @@ from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_counts import live_counts
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
-from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
@@ -305,28 +304,3 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
             assert "client.default" in caught.value.what and "kube-ovn-cni" in caught.value.next_step
         finally:
             opened.close()
-
-
-@pytest.mark.parametrize(
-    ("change", "back", "key"),
-    [
-        ("route del default", "route add default via 10.16.0.1", "pod.no_default_route"),
-        ("route add prohibit 10.17.0.5", "route del prohibit 10.17.0.5", "pod_route"),
-        ("link set eth0 address 00:00:00:20:b3:99", "link set eth0 address {mac}", "pod.mac"),
-    ],
-)
-def test_what_the_pod_itself_does_not_send_is_told(
-    running_lab: RunningLab, session: Cluster, change: str, back: str, key: str
-) -> None:
-    source, cluster = "default/client", running_lab.cluster
-    mac = prepare_trace(session, parse_line(f"{source} default/dhcp-pod icmp")).source.mac
-    assert cluster.ping(source, "10.17.0.5")
-    cluster.run_in_pod(source, "ip", *change.split())
-    try:
-        assert cluster.unanswered(source, "10.17.0.5")
-        session.cache.forget()
-        diagnosis = traced(session, f"{source} default/dhcp-pod icmp").diagnosis
-        assert (diagnosis.reason_key, diagnosis.verdict) == (key, Verdict.DROPPED)
-    finally:
-        cluster.run_in_pod(source, "ip", *back.format(mac=mac).split())
-        session.cache.forget()

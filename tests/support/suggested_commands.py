@@ -7,16 +7,18 @@ import json
 import re
 import shlex
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack
 from functools import cached_property
 from pathlib import Path
+from typing import Any
+from unittest.mock import AsyncMock
 
 import msgspec
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.commands.query import Live
+from ko_tui.backend.commands.query import Live, Query, Result
 from ko_tui.backend.model.unread import read_or
 from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.global_options import find_command
@@ -30,7 +32,10 @@ _START = re.compile(
     rf"\b(?:(?:ko-tui|kubectl ko) (?:--allow-write )?(?:{'|'.join(QUERIES)})|kubectl (?:{_VERBS}))(?![\w-])"
 )
 # A command ends with its clause, at a pipe, or at a word of the sentence around it.
-_PROSE = "and|can|counts|creates|does|for|from|includes|lists|may|names|on|prints|reads|rebuilds|removes|shows|to|with|without|also"
+_PROSE = (
+    "and|can|counts|creates|does|for|from|includes|lists|may|names|on|"
+    "prints|reads|rebuilds|removes|shows|to|with|without|also"
+)
 _ARGUMENTS = re.compile(rf"(?:'[^']*'|\$\(.*?\)|(?!(?<! )[.,:;](?:\s|$)|\)|\n| [(|&]| (?:{_PROSE}) ).)*")
 _PLACEHOLDER = re.compile(r"\b(?:ADDRESS|CHASSIS|DESTINATION|FILE|N|NAME|NODE|POD|ROUTER|SOURCE|VPC)\b")
 
@@ -43,11 +48,12 @@ def commands_in(advice: str) -> Iterator[list[str]]:
         yield shlex.split(start[0] + arguments[0].replace("$(date +%s)", "1"))
 
 
-def own_arguments(words: list[str]) -> list[str]:
-    """Return the arguments for ko-tui, which also has the commands of kubectl ko; none for kubectl itself."""
-    if words[0] == "ko-tui":
-        return words[1:]
-    return ["--allow-write", *words[2:]] if words[1] == "ko" else []
+def parse(words: list[str]) -> tuple[str, list[str], Query[Result]]:
+    """Return the name, the arguments and the query of a command of ko-tui, which also has those of kubectl ko."""
+    words = ["--allow-write", *words[2:]] if words[1] == "ko" else words[1:]
+    position = find_command(words) or 0
+    name, *arguments = words[position:]
+    return name, arguments, parse_command(name, words[:position], arguments)[0]
 
 
 class CommandRunner(ExitStack):
@@ -60,16 +66,18 @@ class CommandRunner(ExitStack):
         super().__init__()
         self._cluster, self._folder = cluster, folder
 
-    def run(self, words: list[str]) -> bool:
-        """Run a command, and raise an error if it fails. Return False if it needs a live cluster or a value."""
-        if _PLACEHOLDER.search(" ".join(words)):
+    def run_all(self, advice: Iterable[str]) -> list[list[str]]:
+        """Run the commands in texts, and raise an error if one fails. Return those that need a live pod or a value."""
+        commands = {shlex.join(words): words for text in advice for words in commands_in(text)}
+        return [words for words in commands.values() if not self._run(words)]
+
+    def _run(self, words: list[str]) -> bool:
+        if _PLACEHOLDER.search(" ".join(words)) or words[1] == "exec":
             return False
-        arguments = own_arguments(words)
-        if not arguments:
-            return self._kubectl(words)
-        position = find_command(arguments) or 0
-        name, *rest = arguments[position:]
-        query, _ = parse_command(name, arguments[:position], rest)
+        if words[0] == "kubectl" and words[1] != "ko":
+            self._kubectl(words)
+            return True
+        name, rest, query = parse(words)
         if name in ("nbctl", "sbctl"):
             self._database_tool(name[:2], rest)
         elif any(isinstance(need, Live) for need in query.needs()) or name.endswith("ctl"):
@@ -84,26 +92,35 @@ class CommandRunner(ExitStack):
         tool = shlex.join([f"ovn-{name}ctl", f"--db=unix:{path}.sock", *arguments])
         run("ovsdb-server", str(path), f"--remote=punix:{path}.sock", "--unixctl=none", f"--run={tool}")
 
-    def _kubectl(self, words: list[str]) -> bool:
-        options = ["--wait=false"] if words[1] == "delete" else []
+    def _kubectl(self, words: list[str]) -> None:
+        options = ["--dry-run=server"] if words[1] == "delete" else []
         environment = self._api.environment(KUBE_EDITOR="true")
         result = subprocess.run(
             [*words, *options], env=environment, capture_output=True, text=True, timeout=60
         )
         assert result.returncode == 0, f"{shlex.join(words)}\n{result.stderr}"
-        return True
 
     @cached_property
     def _api(self) -> ApiOnlyLab:
         api = ApiOnlyLab(self._folder / "api", populate=False)
+        api.server.controllers.run = api.labels.run = AsyncMock()  # they would change the state
         for kind in api.server.catalogue:
             if kind.kind in KINDS:
                 header = {"kind": kind.kind, "apiVersion": f"{kind.group}/{kind.version}".lstrip("/")}
                 items = read_or((), self._cluster.objects, KINDS[kind.kind].resource)
                 api.server.store.load(
-                    kind, (json.loads(msgspec.json.encode(item)) | header for item in items)
+                    kind,
+                    (
+                        json.loads(msgspec.json.encode(item), object_hook=_without_blanks) | header
+                        for item in items
+                    ),
                 )
         return self.enter_context(api)
+
+
+def _without_blanks(fields: dict[str, Any]) -> dict[str, Any]:
+    """Return the fields without the empty timestamps of a decoded object, which kubectl refuses."""
+    return {name: value for name, value in fields.items() if value or not name.endswith("Timestamp")}
 
 
 def _standalone_file(database: Database) -> bytes:

@@ -19,6 +19,7 @@ from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.object_checks import AUDITS, TOPOLOGY
+from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.subject import Nic, Port
 
 CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets, RowBatch)
@@ -39,4 +40,4 @@ ALL_SUBJECTS: tuple[type[Subject], ...] = (
 
 def service_subjects(name: str) -> list[Subject]:
     """Return the subjects of the Service ``namespace/name``: the object, and its rows."""
-    return [ObjectAudit.named(Service, name), ObjectRows.named(Service, name)]
+    return [subject.named(Service, name) for subject in (ObjectAudit, Outlier, ObjectRows)]

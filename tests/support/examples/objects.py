@@ -38,7 +38,7 @@ def add_ignored_dns(cluster: ChangedCluster) -> None:
     cluster.add_object("VpcDns", {"metadata": {"name": "dns2"}, "spec": {"vpc": "vpc2"}})
 
 
-def _add_ignored_eip(cluster: ChangedCluster) -> None:
+def add_ignored_eip(cluster: ChangedCluster) -> None:
     set_flag(cluster, "--enable-eip-snat=false")
     cluster.patch_object(
         "Pod", "default/server", metadata={"annotations": {"ovn.kubernetes.io/eip": "203.0.113.9"}}
@@ -47,7 +47,7 @@ def _add_ignored_eip(cluster: ChangedCluster) -> None:
 
 EXAMPLES = [
     Example(ignored.Ignored, "dns2", add_ignored_dns),
-    Example(ignored.IgnoredAnnotation, "default/server", _add_ignored_eip, pod="default/server"),
+    Example(ignored.IgnoredAnnotation, "default/server", add_ignored_eip),
     Example(readiness.Unready, "vlan100", patched("Vlan", "vlan100", status={"conflict": True})),
     Example(references.BrokenReference, "vpc2", patched("Vpc", "vpc2", spec={"defaultSubnet": "gone"})),
     Example(

@@ -10,10 +10,9 @@ import time
 from collections import Counter, deque
 from collections.abc import Iterator, Sequence
 
-from tests.support.generated_faults.network import prepare
+from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import Result, State, generate, judge
 from tests.support.lab.places import LabFailed
-from tests.support.lab.running import RunningLab
 
 MAX_UNKNOWN, MIN_NAMED = 0.05, 0.9
 
@@ -47,8 +46,7 @@ def _results(states: Sequence[State]) -> Iterator[Result]:
     """Judge each state. If the lab fails, repeat the state once in a new lab."""
     pending, repeated = deque(states), set()
     while pending:
-        with RunningLab() as lab:
-            prepare(lab)
+        with ConnectedLab() as lab:
             try:
                 while pending:
                     yield judge(lab, pending[0])

@@ -36,8 +36,16 @@ _COMMON_RULES = (
 )
 
 
-def prepare(lab: RunningLab) -> None:
-    """Make every allowed connection of ``random_connection`` work."""
+class ConnectedLab(RunningLab):
+    """A lab in which every allowed connection of ``random_connection`` works."""
+
+    def start(self) -> None:
+        self.cluster.election_timer_ms = 8000  # no election on a busy machine
+        super().start()
+        _prepare(self)
+
+
+def _prepare(lab: RunningLab) -> None:
     _remove_source_route(lab)
     at(lab, f"wire: ip addr add {ROUTER}/16 dev under; ip addr add {REMOTE_HOST}/32 dev under")
     at(lab, f"wire: ip link set lo up; ip route replace 172.18.0.0/16 dev under src {REMOTE_HOST}")

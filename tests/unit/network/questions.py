@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.question import question
-from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.row_subjects import RowBatch
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
-from tests.support.problem_examples import all_examples
+from tests.support.problem_examples import Example, all_examples, subclasses_in_network
 
 POD = "default/web-1"
 PORT = "web-1.default"
@@ -46,6 +49,13 @@ def checked(cluster: ChangedCluster, nic: Nic | None = None) -> CheckResult:
     """Check the pod, or another NIC, with its node."""
     with question():
         return check_subjects(Model(cluster.session), [nic or nic_of(cluster)])
+
+
+def check_everything(model: Model, example: Example) -> CheckResult:
+    with question():
+        if issubclass(example.problem, Difference):
+            return check_all(model, RowBatch)
+        return check_all(model, ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
 
 
 def problem_types(cluster: ChangedCluster) -> list[type[Problem]]:

@@ -16,13 +16,10 @@ from ko_tui.backend.commands.inventory.pods import Pods
 from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
+from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
-from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.row_subjects import RowBatch
-from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.network.nodes.devices import NoBridgeMapping
 from ko_tui.backend.network.objects.events import WarnedObject
@@ -33,18 +30,11 @@ from ko_tui.backend.paths.trace.request import parse_words
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
 from tests.support.saved import uncached
-from tests.unit.network.questions import make
+from tests.unit.network.questions import check_everything, make
 
 EXAMPLES = all_examples()
 ONLY_LIVE = {"clock.skew", "restore.stopped"}  # no saved cluster has these; see the lab tests
 each_example = pytest.mark.parametrize("example", EXAMPLES, ids=str)
-
-
-def check_everything(model: Model, example: Example) -> CheckResult:
-    with question():
-        if issubclass(example.problem, Difference):
-            return check_all(model, RowBatch)
-        return check_all(model, ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
 
 
 def problem_of(example: Example, result: CheckResult) -> Problem:

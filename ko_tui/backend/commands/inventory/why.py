@@ -55,6 +55,7 @@ from ko_tui.backend.model.names.syntax import (
     split_destination,
 )
 from ko_tui.backend.model.pods import INSIDE_PODS
+from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.services.endpoints import NoEndpoints
@@ -222,7 +223,8 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
 
 def _manifest_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
     if pod := model.object(Pod, nic.pod_key):
-        for problem in check_applied_subnets(model, Outlier.of(pod), pod):
+        subject = Outlier.of(pod)
+        for problem in (*check_features(model, subject, pod), *check_applied_subnets(model, subject, pod)):
             yield finding_of(problem, model.namespace)
 
 

@@ -36,7 +36,6 @@ class Ignored(ObjectProblem, frozen=True):
 class IgnoredAnnotation(Ignored, frozen=True):
     title = N_("Annotation {annotation} of {kind} {name} is ignored")
     many = N_("Annotation {annotation} of {count} objects is ignored")
-    brief = N_("{annotation} is ignored (--{flag}=false)")
     evidence = N_("kube-ovn-controller runs with --{flag}=false")
 
 

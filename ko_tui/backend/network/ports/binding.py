@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nat import Translation, gateway_translations
@@ -152,6 +153,14 @@ class OnlyElsewhere(Misplaced, frozen=True):
     )
 
 
+class ClaimedByStray(Misplaced, frozen=True):
+    """No node has the name of the chassis, so no command can run there."""
+
+    advice = N_(
+        "Chassis {other} is not a node of this cluster. See what else it has claimed: kubectl ko sbctl show"
+    )
+
+
 @Port.check
 def check_bound(model: Model, subject: Port) -> Iterator[Problem]:
     """Check that the port of a NIC or a gateway is on a node. That of a stopped VM or a deleted pod need not be."""
@@ -192,7 +201,9 @@ def check_node(model: Model, nic: Nic) -> Iterator[Problem]:
         port.bound and not nic.endpoint.vm and not is_bound_to(model, port, nic.node)
     ):  # a VM's port moves before its pod
         other = chassis_table(model).hostnames.get(port.chassis, port.chassis)
-        yield OnlyElsewhere(nic, other) if _lacks_interface(model, nic) else Misplaced(nic, other)
+        is_node = any(read_or(True, model.object, Node, name) for name in (other, other.partition(".")[0]))
+        variant = Misplaced if is_node else ClaimedByStray
+        yield OnlyElsewhere(nic, other) if _lacks_interface(model, nic) else variant(nic, other)
     elif nodes := ports_on_several_nodes(model).get(nic.port):
         yield Misplaced(nic, next(node for node in nodes if node != nic.node))
 
