@@ -13,12 +13,12 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.access.kinds.attachments import parse_attachments
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER, KubeObject
-from ko_tui.backend.model.state.pod_annotations import parse_attachments
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.util.sharing import shared

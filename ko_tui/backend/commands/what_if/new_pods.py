@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.label_selectors import selector_matches
+from ko_tui.backend.access.kinds.attachments import parse_attachments
 from ko_tui.backend.access.kinds.ips import IPPool, Vip
 from ko_tui.backend.access.kinds.ovn_nat import OvnEip
 from ko_tui.backend.access.kinds.pods import DEFAULT_NETWORK_ANNOTATION, Pod
@@ -25,7 +26,6 @@ from ko_tui.backend.access.source import NAMESPACES, SUBNETS, VPCS
 from ko_tui.backend.commands.what_if.pods import NETWORKS_ANNOTATION, NODE_SETTINGS
 from ko_tui.backend.model.names.kinds import PORT_SETTINGS, list_optional
 from ko_tui.backend.model.state.controller import controller_flags
-from ko_tui.backend.model.state.pod_annotations import parse_attachments
 from ko_tui.backend.network.writers.ipam import lowest_free_address, lowest_pool_address
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.network.writers.topology_rows import of_family

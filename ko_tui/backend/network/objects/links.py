@@ -10,12 +10,12 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from ko_tui.backend.access.kinds.attachments import parse_attachments
 from ko_tui.backend.access.kinds.base import ReferenceField, TypedObject
 from ko_tui.backend.access.kinds.pods import DEFAULT_NETWORK_ANNOTATION, NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.state.pod_annotations import parse_attachments
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
 

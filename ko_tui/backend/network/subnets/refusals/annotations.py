@@ -6,12 +6,12 @@ import json
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from typing import ClassVar
 
+from ko_tui.backend.access.kinds.attachments import Attachment, parse_attachments
 from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, NetworkAttachmentDefinition, Pod
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.state.pod_annotations import Attachment, parse_attachments
 from ko_tui.backend.network.subnets.refusals.subject import Refusal, find_named
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import is_plain_address

@@ -11,6 +11,7 @@ from functools import partial
 
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.cluster.pods import CONTROLLER
+from ko_tui.backend.access.kinds.attachments import parse_attachments
 from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -19,7 +20,6 @@ from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.pod_annotations import parse_attachments
 from ko_tui.backend.model.state.pod_events import awaits_controller
 from ko_tui.backend.model.state.pod_messages import ComponentMessages, controller_errors, failed_attempt
 from ko_tui.backend.model.unread import UnreadError, read_or

@@ -11,6 +11,7 @@ from typing import ClassVar, Self
 from msgspec.structs import astuple
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
+from ko_tui.backend.access.kinds.attachments import OBJECT_NAME
 from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.ips import IPPool
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
@@ -22,7 +23,6 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds
-from ko_tui.backend.model.state.pod_annotations import OBJECT_NAME
 from ko_tui.backend.model.state.pod_events import awaits_controller, pending_pods
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus, Outlier
