@@ -65,7 +65,9 @@ def _lines(table: Sequence[Sequence[str]], states: Sequence[Finding]) -> list[Li
 def _summary(result: PodsResult) -> Line:
     if count := sum(row.network in (Severity.CRITICAL, Severity.WARNING) for row in result.pods):
         return [(plural(count, "{count} problem", "{count} problems"), "strong")]
-    return [(tr("No problems found"), "good") if result.ok else (tr("Some results are unknown"), "strong")]
+    if not result.ok:
+        return [(tr("Some results are unknown"), "strong")]
+    return [(tr("No problems found"), "good"), (f" {tr('(connections were traced in OVN only)')}", "dim")]
 
 
 def _short_table(table: Sequence[Sequence[str]], states: Sequence[Finding], width: int) -> list[Line]:

@@ -384,11 +384,17 @@ class Source(Protocol):
         ...
 
     def logs(
-        self, pod: PodRef, *, tail: int = 200, timestamps: bool = False, previous: bool = False
+        self,
+        pod: PodRef,
+        *,
+        tail: int = 200,
+        timestamps: bool = False,
+        previous: bool = False,
+        timeout: float | None = None,
     ) -> bytes:
         """Return the last ``tail`` lines of a container's log, or that of its ``previous`` run.
 
-        ``timestamps`` prefixes each line with its RFC 3339 time.
+        ``timestamps`` prefixes each line with its RFC 3339 time. ``timeout`` is the seconds to wait for data.
         """
         ...
 

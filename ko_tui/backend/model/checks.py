@@ -53,6 +53,11 @@ class CheckResult(Struct, dict=True):
         return problems
 
     @property
+    def without_explained_losses(self) -> list[Problem]:
+        """The ``problems`` without observed losses that have a cause: the node that observed them may be healthy."""
+        return [item for item in self.problems if not (item.possible_causes and item in self.causes)]
+
+    @property
     def errors(self) -> list[UnreadError]:
         """The reads that failed, one for each source and node."""
         distinct = {
@@ -356,7 +361,21 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
                 if cause.explains(problem) and _root(direct, cause) != problem:
                     direct[problem] = cause
                     break
+    _add_causes_on_paths(direct, result.problems)
     return {problem: _root(direct, problem) for problem in direct}
+
+
+def _add_causes_on_paths(direct: dict[Problem, Problem], problems: Sequence[Problem]) -> None:
+    """Add a cause for each observed loss that has none yet. A fault is preferred to another such loss."""
+    by_name = defaultdict(list)
+    for problem in problems:
+        by_name[problem.subject.name].append(problem)
+    for loss in (problem for problem in problems if problem not in direct):
+        on_path = (cause for name in loss.possible_causes for cause in by_name[name])
+        if causes := [
+            cause for cause in on_path if loss.follows_from(cause) and _root(direct, cause) != loss
+        ]:
+            direct[loss] = min(causes, key=lambda cause: bool(cause.possible_causes))
 
 
 def _by_related_name(problems: Iterable[Problem]) -> defaultdict[str, list[Problem]]:

@@ -140,6 +140,7 @@ class Model:
     ) -> None:
         self._cluster = cluster
         self.budget = budget
+        self.uses_pingers = True  # False while the cause of their failures is sought
         self.read_at: dict[str, float] = {}  # of the oldest fact of each node, by ``clock.now``
         self.settled: dict[
             Hashable, bool | UnreadError

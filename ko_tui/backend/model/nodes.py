@@ -47,6 +47,7 @@ CHASSIS_AGE = 5.0  # seconds
 TIMEOUT = 8.0  # seconds for one command
 CONTROLLER_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-controller", "connection-status")
 COUNT_FLOWS = ("ovs-ofctl", "--timeout=5", "dump-aggregate", "br-int")
+_DEBUG_STATUS = (*CONTROLLER_STATUS[:-1], "debug/status")
 _VSWITCHD = ("ovs-appctl", "-T", "2", "-t", "ovs-vswitchd")
 _VSWITCHD_VERSION = (*_VSWITCHD, "version")
 
@@ -143,6 +144,14 @@ def controller_status(cluster: Cluster, node: str) -> str | NoResponse:
 
 
 @node_fact
+def is_controller_paused(cluster: Cluster, node: str) -> bool:
+    """Return whether ovn-controller was paused with debug/pause. It then still reports that it is connected."""
+    with suppress(NotInSnapshotError):
+        return cluster.run(cluster.ovs(node), _DEBUG_STATUS, timeout=TIMEOUT).stdout.strip() == "paused"
+    return False
+
+
+@node_fact
 def flow_count(cluster: Cluster, node: str) -> int | NoResponse:
     """Return the number of flows in br-int."""
     ovs = cluster.ovs(node)
@@ -232,7 +241,7 @@ last_rejected_flow = node_fact(rejected_flow)
 
 def node_reads(model: Model, node: str) -> list[SlowRead]:
     """Return the reads of the facts that are checked on every node."""
-    facts = (controller_status, flow_count, bridge, unrouted_peers)
+    facts = (controller_status, is_controller_paused, flow_count, bridge, unrouted_peers)
     return [SlowRead(partial(read, model, node), node) for read in facts]
 
 

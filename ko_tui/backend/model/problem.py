@@ -169,6 +169,11 @@ class Problem(Struct, frozen=True):
         return ()
 
     @property
+    def possible_causes(self) -> Iterable[str]:
+        """For an observed loss of packets: the names of the subjects on their path. See :meth:`follows_from`."""
+        return ()
+
+    @property
     def broken_translations(self) -> Sequence[Translation]:
         """The NAT rules that do not work because of it. Their pods show it."""
         return ()
@@ -219,6 +224,10 @@ class Problem(Struct, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         """Return whether it causes another problem of its subject, or of one that depends on its subject."""
+        return False
+
+    def follows_from(self, cause: Problem) -> bool:
+        """Return whether a problem of one of its ``possible_causes`` explains it."""
         return False
 
     def resolves(self, other: Problem) -> bool:

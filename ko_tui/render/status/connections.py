@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from ko_tui.backend.commands.status.connections import (
     TARGET_NAMES,
     PodConnections,
@@ -9,11 +11,15 @@ from ko_tui.backend.commands.status.connections import (
     describe_counts,
     describe_unread_pods,
 )
-from ko_tui.i18n import join, tr
+from ko_tui.backend.commands.status.pingers import PingCount
+from ko_tui.backend.model.state.pinger_output import ProbeKind
+from ko_tui.i18n import N_, join, tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line, Piece, padded, section, with_unknown
 from ko_tui.render.status.signs import is_problem, sign
 from ko_tui.util.escaping import one_line
+
+_PINGED = {"pod": N_("Pods"), "node": N_("Nodes"), "dns": "DNS", "api": N_("API server")}
 
 
 def check_state(check: TargetCheck) -> str:
@@ -24,7 +30,7 @@ def check_state(check: TargetCheck) -> str:
 
 
 def connection_summary(connections: PodConnections | None) -> list[Line]:
-    """Return one line with the number of pods that reach each target; no line if none was traced."""
+    """Return one line with the number of pods that OVN allows to each target; no line if none was traced."""
     if connections is None:
         return []
     pieces: list[Piece] = []
@@ -37,7 +43,16 @@ def connection_summary(connections: PodConnections | None) -> list[Line]:
             counts = join(", ", (counts, tr("{count:,} blocked by policy", count=check.blocked_by_policy)))
         pieces.append((f"{'  ' if pieces else ' '}{tr(TARGET_NAMES[check.target])} ", "dim"))
         pieces.append((counts, sign(state)[1] if is_problem(state) else ""))
-    return [pieces] if pieces else []
+    return [[(f" {tr('OVN allows:')}", "dim"), *pieces]] if pieces else []
+
+
+def ping_summary(pings: Mapping[ProbeKind, PingCount]) -> list[Line]:
+    """Return one line with the number of pingers whose real packets reach each kind of target; none without any."""
+    pieces: list[Piece] = []
+    for kind, count in pings.items():
+        pieces.append((f"{'  ' if pieces else ' '}{tr(_PINGED[kind])} ", "dim"))
+        pieces.append((f"{count.reached:,}/{count.tested:,}", "" if count.reached == count.tested else "bad"))
+    return [[(f" {tr('Pingers reach:')}", "dim"), *pieces]] if pieces else []
 
 
 def connection_lines(

@@ -17,7 +17,7 @@ from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, section, spaced
 from ko_tui.render.sparkline import sparkline
-from ko_tui.render.status.connections import connection_lines, connection_summary
+from ko_tui.render.status.connections import connection_lines, connection_summary, ping_summary
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
@@ -62,6 +62,7 @@ def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
     return [
         *sections["summary"],
         *connection_summary(health.connections),
+        *ping_summary(health.pings),
         *sections["findings"],
         *([BLANK] if health.findings else []),
         *sections["unread"],
@@ -108,7 +109,10 @@ def health_sections(
         "findings": [line for finding in health.findings for line in finding_lines(finding, width)],
         "unread": [line for text in health.partial for line in _unread_lines(text, width)],
         "notes": spaced(line for note in _notes(health) for line in note_lines(note, width)),
-        "connections": connection_lines(health.connections, width, health.pods_not_read),
+        "connections": [
+            *connection_lines(health.connections, width, health.pods_not_read),
+            *ping_summary(health.pings),
+        ],
         "databases": database_table(health, width),
         "control": _component_table(health),
         "nodes": _node_table(health, width),

@@ -12,14 +12,17 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
+from ko_tui.backend.commands.status.connections import TargetCheck
 from ko_tui.backend.commands.status.consequences import UNREACHABLE
 from ko_tui.backend.commands.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS, TUNNELS
 from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.backend.model.finding import Severity, is_consequence
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import PodWaits
+from ko_tui.backend.network.control_plane.kube_proxy import NoKubeProxy
 from ko_tui.backend.network.control_plane.raft_state import is_unknown, leads
 from ko_tui.backend.network.nodes.daemons import MAX_NB_CFG_LAG
+from ko_tui.backend.network.nodes.pinger import DnsFails
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.network.services.endpoints import NoEndpoints
@@ -48,7 +51,7 @@ DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 _KEY_PREFIXES = {
     "databases": ("raft.", "database.", "storage.", "label.", "endpoint.", "central.", "restore.", "growth."),
     "control": ("northd.", "controller.", "component.", "version.", "clock."),
-    "nodes": ("node.", "chassis.", "bfd.", "log.", "mtu."),
+    "nodes": ("node.", "chassis.", "bfd.", "log.", "mtu.", "pinger."),
     "pods": (
         "port.",
         "pod.",
@@ -216,14 +219,14 @@ def _nodes_tile(health: Health, width: int, height: int) -> list[Line]:
         _NodeRow(node.node, *_node_state(node, health, faulty=node.node in faulty)) for node in health.chassis
     ]
     states = [node.state for node in nodes]
-    lines = [_node_count(health, states), *node_map(states, width, 1), _lag_line(health)]
+    lines = [_node_count(health, states), *node_map(states, width, 1), _age_line(health)]
     if height <= SUMMARY_ROWS:
         return lines
     ordered = sorted(nodes, key=lambda node: RANKS[node.state])
     room = height - SUMMARY_ROWS - 1
     if len(nodes) > room:  # the healthy ones are only in the map
         ordered = [node for node in ordered if is_problem(node.state)][: room // 2]
-        lines[1:] = [_lag_line(health), *node_map(states, width, room + 1 - len(ordered))]
+        lines[1:] = [_age_line(health), *node_map(states, width, room + 1 - len(ordered))]
     return [*lines, BLANK, *(_row(node.state, _host(node.name), node.label, width) for node in ordered)]
 
 
@@ -235,7 +238,8 @@ def _host(name: str) -> str:
 
 def _faulty_nodes(health: Health) -> set[str]:
     """Return the nodes with a fault of their own, or under pressure."""
-    return {problem.subject.name for problem in health.node_problems}
+    without_proxy = (problem.node for problem in health.checked.problems if isinstance(problem, NoKubeProxy))
+    return {*without_proxy, *(problem.subject.name for problem in health.node_problems)}
 
 
 def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[str, str]:
@@ -269,12 +273,14 @@ def _node_count(health: Health, states: Sequence[str]) -> Line:
     return signed(state, tr("{count} connected" if is_queried else "{count} ready", count=count))
 
 
-def _lag_line(health: Health) -> Line:
+def _age_line(health: Health) -> Line:
+    """Return the age of the oldest result of a node; the largest lag if that is high, or if results do not age."""
     lag = max((node.lag for node in health.chassis if node.lag is not None), default=None)
-    if lag is None:
-        return BLANK
-    text = tr("lag {count:,}", count=lag)
-    return signed("warning", text) if lag > MAX_NB_CFG_LAG else [(text, "dim")]
+    if lag is not None and lag > MAX_NB_CFG_LAG:
+        return signed("warning", tr("lag {count:,}", count=lag))
+    if health.oldest_node_seconds is not None:
+        return [(tr("oldest {age}", age=age_text(round(health.oldest_node_seconds * 1000))), "dim")]
+    return BLANK if lag is None else [(tr("lag {count:,}", count=lag), "dim")]
 
 
 def node_map(states: Sequence[str], width: int, height: int) -> list[Line]:
@@ -326,7 +332,17 @@ def _dns_line(assessment: Assessment) -> Line:
         return signed(check_state(api), tr("{count:,} without API", count=api.failed))
     if dns.partly:
         return signed("warning", tr("DNS partly down"))
-    return signed(check_state(dns), tr("DNS reachable") if dns.reached else tr("DNS not checked"))
+    return _confirmed_dns_line(assessment.overview.health, dns)
+
+
+def _confirmed_dns_line(health: Health | None, dns: TargetCheck) -> Line:
+    """Return what the pingers show, or else that the result is from the databases alone."""
+    lookups = health.pings.get("dns") if health else None
+    if health and any(isinstance(problem, DnsFails) for problem in health.checked.problems):
+        return signed("warning", tr("DNS errors"))
+    if lookups and lookups.reached == lookups.tested:
+        return signed("ok", tr("DNS reachable"))
+    return signed(check_state(dns), tr("OVN allows DNS") if dns.reached else tr("DNS not checked"))
 
 
 def _faulty_objects(health: Health, test: Callable[[str], bool]) -> list[str]:

@@ -105,6 +105,10 @@ def _use_vxlan(cluster: ChangedCluster) -> None:
     cluster.set_south("Encap", 'ip="172.18.0.4"', type="vxlan")
 
 
+def _set_zone(cluster: ChangedCluster) -> None:
+    cluster.set_south("Chassis", f"hostname={NODE}", transport_zones="edge")
+
+
 def log_errors(cluster: ChangedCluster, minutes: Sequence[int], ready_minutes: int = 100) -> None:
     """Let ovn-controller log a critical message and a warning so many minutes ago."""
     ready_at, *times = (
@@ -138,6 +142,7 @@ EXAMPLES = [
     Example(daemons.Disconnected, NODE, _output("connection-status", "not connected"), *_TO_POD),
     Example(daemons.ControllerStopped, NODE, _output("connection-status", _STOPPED), *_FROM_POD),
     Example(daemons.ControllerSilent, NODE, _output("connection-status", _HANGS), *_TO_POD),
+    Example(daemons.Paused, NODE, _output("debug/status", "paused"), *_TO_POD),
     Example(daemons.Stuck, NODE, partial(_fall_behind, applied_ms=1), *_TO_POD),
     Example(daemons.Behind, NODE, partial(_fall_behind, applied_ms=0)),
     Example(daemons.FlowsRejected, NODE, _reject_flows, *_TO_POD),
@@ -152,6 +157,7 @@ EXAMPLES = [
     Example(tunnels.WrongTunnelAddress, NODE, _edit_links("172.18.0.4", "172.18.0.99"), *_TO_POD),
     Example(tunnels.DeviceDown, NODE, partial(_use_kernel, flags="BROADCAST"), *_TO_POD),
     Example(tunnels.OtherTunnelType, NODE, _use_vxlan, *_TO_POD),
+    Example(tunnels.OtherZone, NODE, _set_zone, *_TO_POD),
     Example(tunnels.NoTunnel, NODE, _break_tunnel, *_FROM_POD),
     Example(tunnels.NoRoute, NODE, _remove_routes, *_FROM_POD),
     Example(tunnels.SmallMtu, NODE, _edit_links(r"(ovn0: .* mtu) \d+", r"\1 9000")),

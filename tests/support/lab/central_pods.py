@@ -33,7 +33,7 @@ _LOGS = {
     "ovs": "/var/log/ovn/ovn-controller.log",
     "kube-ovn-cni": "/var/log/kube-ovn/kube-ovn-cni.log",
     "kube-ovn-controller": "/var/log/kube-ovn/kube-ovn-controller.log",
-    "kube-ovn-pinger": "/var/log/ovn/ovn-controller.log",
+    "kube-ovn-pinger": "/var/log/kube-ovn/kube-ovn-pinger.log",
 }
 DAEMONS = ("ovn-northd", "ovnnb_db", "ovnsb_db")
 Database = Literal["nb", "sb"]
@@ -81,7 +81,7 @@ class ClusterRuntime:
         end([p for p in (daemon_pid(place, name) for name in DAEMONS) if p])
 
     def start_pod(self, sandbox: Sandbox) -> dict[str, str]:
-        if sandbox.namespace == NAMESPACE and sandbox.app in PARTS:
+        if sandbox.namespace == NAMESPACE and sandbox.app in PARTS and sandbox.host_network:
             self._start_part(sandbox)
         elif not any(p.key == f"{sandbox.namespace}/{sandbox.name}" for p in PODS):
             return self.made.start(sandbox)

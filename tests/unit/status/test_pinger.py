@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.commands.diagnose.pinger import parse_pinger_output
+from tests.support.folders import ROOT
 
 PRINTED = """\
 I1223 00:51:02.104520      12 ping.go:66] start to check apiserver connectivity
@@ -25,3 +26,9 @@ def test_each_failure_is_one_warning() -> None:
         "failed to resolve dns kubernetes.default, lookup timeout",
     ]
     assert len([check for check in checks if check.severity == "ok"]) == 3
+
+
+def test_a_healthy_cluster_has_no_warning() -> None:
+    """The output of 1.16.2 without hostPID, where the pinger reports that Open vSwitch is down."""
+    checks = parse_pinger_output((ROOT / "tests/fixtures/pinger_job.txt").read_text(), 0, "n1")
+    assert [check.severity for check in checks] == ["ok"] * 8

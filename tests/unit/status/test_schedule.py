@@ -7,10 +7,11 @@ from collections.abc import Hashable
 import pytest
 
 from ko_tui.backend.commands.status import schedule
-from ko_tui.backend.commands.status.schedule import MAX_NODES, MAX_SUSPECTS, NODE_COMMANDS, Schedule
+from ko_tui.backend.commands.status.schedule import MAX_NODES, MAX_SUSPECTS, Schedule
 
 CENTRAL = {"nb": 6, "sb": 6, "northd": 3, "size": 1}
 TICK = 10.0
+NODE_EXECS = 2
 
 
 @pytest.fixture
@@ -24,7 +25,7 @@ def nodes(count: int) -> dict[str, Hashable]:
     return {f"node-{number:04d}": 0 for number in range(count)}
 
 
-@pytest.mark.parametrize(("count", "per_minute"), [(3, 8), (100, 40), (1000, 40)])
+@pytest.mark.parametrize(("count", "per_minute"), [(3, 13), (10, 35), (100, 22), (1000, 22)])
 def test_an_idle_screen_comes_to_every_node_within_its_budget(
     clock: list[float], count: int, per_minute: int
 ) -> None:
@@ -40,11 +41,31 @@ def test_an_idle_screen_comes_to_every_node_within_its_budget(
         clock[0] += TICK
         parts += plan.central_parts(CENTRAL, 0)
         queried += plan.choose_nodes(versions, ()).due
-    assert (len(queried) - first) * NODE_COMMANDS + sum(
-        CENTRAL[part] for part in parts
-    ) <= per_minute * minutes
+    assert (len(queried) - first) * NODE_EXECS + sum(CENTRAL[part] for part in parts) <= per_minute * minutes
     assert set(parts) == set(CENTRAL)
     assert len(set(queried)) == min(count, len(queried)) >= min(count, 100)
+
+
+@pytest.mark.parametrize("count", [1, 3, 10])
+@pytest.mark.parametrize("troubled", [0, 1, 5, 10])
+def test_each_node_of_a_small_cluster_is_queried_every_minute(
+    clock: list[float], count: int, troubled: int
+) -> None:
+    plan = Schedule()
+    plan.choose_nodes(nodes(count), ())
+    plan.record_trouble(list(nodes(troubled)), central=False)
+    queries = 0
+    for _ in range(50):  # ten minutes, in which each refresh takes 2 s
+        clock[0] += TICK + 2
+        assert plan.oldest_node_seconds < 58
+        queries += len(plan.choose_nodes(nodes(count), ()).due)
+    assert queries * NODE_EXECS <= 10 * 42
+
+
+def test_a_large_cluster_reads_a_few_pingers_in_turn() -> None:
+    plan = Schedule()
+    chosen = [node for _ in range(500) for node in plan.choose_pingers(list(nodes(1000)))]
+    assert sorted(chosen) == list(nodes(1000))
 
 
 def test_many_suspects_leave_room_for_a_sample() -> None:
@@ -63,7 +84,7 @@ def test_a_change_or_a_problem_does_not_wait_for_its_turn() -> None:
     assert plan.choose_nodes(restarted, ()).due == ["node-0001"]
     assert len(plan.central_parts(CENTRAL, "term 2")) == len(CENTRAL)
     plan.record_trouble({"node-0002"}, central=True)
-    assert plan.choose_nodes(restarted, ["node-0000"]).due == ["node-0002", "node-0000"]
+    assert plan.choose_nodes(restarted, ["node-0000"]).due == ["node-0000", "node-0002"]
     assert len(plan.central_parts(CENTRAL, "term 2")) == len(CENTRAL)
 
 

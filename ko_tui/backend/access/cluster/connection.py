@@ -25,7 +25,7 @@ from ko_tui.backend.access.cluster.pods import (
     find_central_namespace,
     find_namespace,
     list_app,
-    ovs_pod,
+    ready_pod,
     tool_container,
 )
 from ko_tui.backend.access.cluster.question import current_question, question
@@ -214,11 +214,11 @@ class Cluster:
 
     def ovs(self, node: str, *, max_age: float = PODS_AGE) -> PodRef:
         """Return the Open vSwitch container of a node, with or without DPDK. Raises ComponentNotFoundError."""
-        return tool_container(ovs_pod(self.app_pods(*OVS_LABELS, max_age=max_age), node))
+        return tool_container(ready_pod(self.app_pods(*OVS_LABELS, max_age=max_age), node))
 
     def cni(self, node: str) -> PodRef:
         """Return the kube-ovn-cni container of a node. Raises ComponentNotFoundError."""
-        return tool_container(ovs_pod(self.app_pods(CNI), node), CNI)
+        return tool_container(ready_pod(self.app_pods(CNI), node, CNI), CNI)
 
     def run(self, pod: PodRef, argv: Sequence[str], **options: Unpack[RunOptions]) -> CommandRun:
         """Run a command in a pod; see :meth:`CommandRunner.run`."""

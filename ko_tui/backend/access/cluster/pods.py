@@ -26,6 +26,7 @@ CENTRAL = "ovn-central"
 OVS_LABELS = ("ovs", "ovs-dpdk")
 CNI = "kube-ovn-cni"
 CONTROLLER = "kube-ovn-controller"
+PINGER = "kube-ovn-pinger"
 
 LEADER_SERVICES = ("ovn-nb", "ovn-sb", "ovn-northd")
 CONTAINERS = {
@@ -41,6 +42,7 @@ CONTAINERS = {
 }
 """The main container of each app."""
 DEFAULT_NAMESPACE = "kube-system"
+SYSTEM_NAMESPACE = "kube-system"  # of DNS and kube-proxy
 MAX_SUGGESTED_NODES = 5
 
 
@@ -161,24 +163,30 @@ def list_app(source: Source, namespace: str | None, *apps: str) -> Sequence[Kube
     return source.list(PODS, namespace=namespace, label_selector=selector).items
 
 
-def ovs_pod(pods: Sequence[KubeObject], node: str) -> KubeObject:
+def ready_pod(pods: Sequence[KubeObject], node: str, daemon: str = "Open vSwitch") -> KubeObject:
     """Return the ready pod on a node; the newest if an update has started a second. Raises ComponentNotFoundError."""
     on_node = [pod for pod in map(Pod, pods) if pod.node == node]
     if not on_node:
-        raise _no_pod_on_node(pods, node)
+        raise _no_pod_on_node(pods, node, daemon)
     ready = [pod.raw for pod in on_node if pod.is_ready]
     if not ready:
-        raise _not_ready(on_node, node)
+        raise _not_ready(on_node, node, daemon)
     return sorted(ready, key=lambda pod: pod.metadata.creation_timestamp)[-1]
 
 
-def _not_ready(pods: Sequence[Pod], node: str) -> OvsNotReadyError:
+def _not_ready(pods: Sequence[Pod], node: str, daemon: str) -> ComponentNotFoundError:
     states = []
     for pod in pods:
         state = "not ready" if pod.phase == "Running" else pod.phase
         states.append(tr("{name} is {note}", name=pod.name, note=state or "unknown"))
-    return OvsNotReadyError(
-        tr("No Open vSwitch pod is ready on node {node}: {states}.", node=node, states=", ".join(states)),
+    error = ComponentNotFoundError if daemon == CNI else OvsNotReadyError
+    return error(
+        tr(
+            "No {daemon} pod is ready on node {node}: {states}.",
+            daemon=daemon,
+            node=node,
+            states=", ".join(states),
+        ),
         tr(
             "See kubectl get node {node} and kubectl describe pod -n {namespace} {name}.",
             node=node,
@@ -188,7 +196,7 @@ def _not_ready(pods: Sequence[Pod], node: str) -> OvsNotReadyError:
     )
 
 
-def _no_pod_on_node(pods: Sequence[KubeObject], node: str) -> ComponentNotFoundError:
+def _no_pod_on_node(pods: Sequence[KubeObject], node: str, daemon: str) -> ComponentNotFoundError:
     """Return the error for a node without a pod. It suggests other nodes, those with a similar name first."""
     import difflib  # only this error needs it
 
@@ -197,11 +205,11 @@ def _no_pod_on_node(pods: Sequence[KubeObject], node: str) -> ComponentNotFoundE
     others.sort(key=lambda other: (node not in other, other not in similar))
     suggested = ", ".join(others[:MAX_SUGGESTED_NODES])
     if not others:
-        next_step = tr("See the DaemonSets ovs-ovn and ovs-ovn-dpdk.")
+        next_step = tr("Check its DaemonSet: kubectl get daemonsets -A")
     elif len(others) > MAX_SUGGESTED_NODES:
         next_step = tr("Nodes that have one: {others} ...", others=suggested)
     else:
         next_step = tr("Nodes that have one: {others}", others=suggested)
     return ComponentNotFoundError(
-        tr("No Open vSwitch pod (app=ovs or app=ovs-dpdk) runs on node {node}.", node=node), next_step
+        tr("No {daemon} pod runs on node {node}.", daemon=daemon, node=node), next_step
     )

@@ -192,7 +192,13 @@ class LiveSource:
                 raise
 
     def logs(
-        self, pod: PodRef, *, tail: int = 200, timestamps: bool = False, previous: bool = False
+        self,
+        pod: PodRef,
+        *,
+        tail: int = 200,
+        timestamps: bool = False,
+        previous: bool = False,
+        timeout: float | None = None,
     ) -> bytes:
         query = {"tailLines": str(tail), "timestamps": str(timestamps).lower()}
         if pod.container:
@@ -200,7 +206,9 @@ class LiveSource:
         if previous:
             query["previous"] = "true"
         path = object_path(PODS, pod.namespace, pod.name) + "/log"
-        return self._client.call("GET", path, query, accept="*/*", action=f"log of {pod}")
+        return self._client.call(
+            "GET", path, query, accept="*/*", action=f"log of {pod}", read_timeout=timeout
+        )
 
     def create(self, resource: Resource, namespace: str, body: JsonObject) -> KubeObject:
         action = f"create {resource.plural}"

@@ -37,10 +37,12 @@ _NO_CONTAINER = regex(
     "|cannot exec into a container in a completed pod|no such container|not created",
     re.IGNORECASE,
 )
+_NO_KUBELET = regex("dialing backend|error sending request")
+_KUBELET_REQUEST = regex(r'error sending request: \w+ "[^"]*": ')  # its URL has the whole command
 
 
 def exit_code(status_json: bytes) -> int:
-    """Return the exit code in the data of the status channel. Raises ExecError if the program never ran."""
+    """Return the exit code in the data of the status channel. Raises ClusterError if the program never ran."""
     try:
         status = json_decoder(StatusBody).decode(status_json)
     except JSON_ERRORS:
@@ -55,13 +57,13 @@ def exit_code(status_json: bytes) -> int:
     raise runtime_error(status.message or status.reason or tr("no reason was given"))
 
 
-def runtime_error(message: str) -> ExecError:
+def runtime_error(message: str) -> ExecError | PodUnreachableError:
     """Return the error for a message of the container runtime."""
     if _NO_CONTAINER.search(message):
         return _container_not_found(message)
     if _CANNOT_START.search(message):
         return ProgramStartError(message, tr("The image of this container may not have the program."))
-    return ExecError(message)
+    return _kubelet_error(message) or ExecError(message)
 
 
 def handshake_error(status: int, body: bytes, action: str) -> KoError:
@@ -78,15 +80,20 @@ def handshake_error(status: int, body: bytes, action: str) -> KoError:
     message = parse_status(body).message
     if status == 500 and (_NO_CONTAINER.search(message) or _CANNOT_START.search(message)):
         return runtime_error(message)
-    next_step = error.next_step
-    if (
-        "dialing backend" in message
-    ):  # the API server cannot connect to the kubelet, or to a proxy in front of it
-        next_step = tr(
-            "The API server cannot reach the kubelet of the pod's node (TCP 10250): check kubectl get "
-            "nodes, and the network between the two."
-        )
-    return PodUnreachableError(error.what, next_step)
+    return _kubelet_error(error.what) or PodUnreachableError(error.what, error.next_step)
+
+
+def _kubelet_error(message: str) -> PodUnreachableError | None:
+    """Return the error if the API server cannot connect to the kubelet, or to a proxy in front of it."""
+    if not _NO_KUBELET.search(message):
+        return None
+    next_step = tr(
+        "The API server cannot reach the kubelet of the pod's node (TCP 10250): check kubectl get "
+        "nodes, and the network between the two."
+    )
+    if request := _KUBELET_REQUEST.search(message):
+        message = tr("No connection to the kubelet: {why}", why=message[request.end() :])
+    return PodUnreachableError(message, next_step)
 
 
 def start_timeout(problem: str) -> ExecTimeoutError:

@@ -13,13 +13,14 @@ from typing import Literal
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, node_runner
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.pods import PINGER
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NODES, PODS, SUBNETS, Cancel, NotFoundError
 from ko_tui.backend.commands.diagnose import installation
 from ko_tui.backend.commands.diagnose.check_groups import CheckGroup, run_groups
 from ko_tui.backend.commands.diagnose.node_settings import NODE_CHECKERS, settings_groups
-from ko_tui.backend.commands.diagnose.pinger import PINGER, run_pingers, validate_targets
+from ko_tui.backend.commands.diagnose.pinger import run_pingers, validate_targets
 from ko_tui.backend.commands.operations.node_checks import needs_live_cluster, stopped
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import current_traces

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CONTROLLER, tool_container
+from ko_tui.backend.access.cluster.pods import CONTROLLER, SYSTEM_NAMESPACE, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.source import (
@@ -29,7 +29,6 @@ from ko_tui.ovn.explain.logs import LogMessage, group_messages, parse_messages
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
-SYSTEM_NAMESPACE = "kube-system"
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
 CLUSTER_ROLES = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", False)
 CLUSTER_ROLE_BINDINGS = Resource("rbac.authorization.k8s.io", "v1", "clusterrolebindings", False)

@@ -5,26 +5,21 @@ Each pinger connects to the other nodes, their pods, DNS and any given targets (
 
 from __future__ import annotations
 
-from functools import partial
-
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import tool_container
+from ko_tui.backend.access.cluster.pods import PINGER, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, ProgramStartError
 from ko_tui.backend.model.finding import Finding, OnFindings, Severity, unread
+from ko_tui.backend.model.state.pinger_output import Probe, parse_probes
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.util.regex import regex
 
-PINGER = "kube-ovn-pinger"
 PINGER_SECONDS = 120.0
 PINGER_PROGRAM = "/kube-ovn/kube-ovn-pinger"
 _TARGET = regex(r"^(tcp|udp)-(.+)-(\d{1,5})$")
-_KLOG_LINE = regex(r"^[IWEF]\d{4} [\d:.]+\s+\d+ [\w./-]+:\d+\] ?(.*)$")
-_FAILURE = regex(r"failed|cannot|can not|error|timeout|lost|loss count [1-9]")
-_SUCCESS = regex(r"success|loss count 0|^resolve dns|(is|are) up$")
 
 
 def run_pingers(
@@ -104,7 +99,7 @@ def _is_target(text: str) -> bool:
 
 def parse_pinger_output(text: str, exit_code: int | None, node: str) -> list[Finding]:
     """Return a check for each connection that the pinger of a node reports."""
-    checks = _connection_checks(text, node)
+    checks = [_probe_check(probe, node) for probe in parse_probes(text)]
     if exit_code not in (0, None) and all(check.severity is Severity.OK for check in checks):
         checks.append(
             _outcome(Severity.WARNING, node, N_("it exited with status {status}"), status=exit_code)
@@ -112,20 +107,11 @@ def parse_pinger_output(text: str, exit_code: int | None, node: str) -> list[Fin
     return checks or [_outcome(Severity.UNKNOWN, node, N_("unexpected output"))]
 
 
-def _connection_checks(text: str, node: str) -> list[Finding]:
-    result = partial(Finding, key="pinger.reached", title=tr("Pinger"), object=node)
-    checks: list[Finding] = []
-    error = ""  # the message of the previous line, if that was an error
-    for line in text.splitlines():
-        match = _KLOG_LINE.match(line)
-        message = (match[1] if match else line).strip()
-        lowercase = message.lower()
-        if error and lowercase.endswith(" failed"):  # the pinger logs the cause first, then the connection
-            checks.pop()
-            message = f"{message}: {error}"
-        error = message if line.startswith("E") else ""
-        if error or _FAILURE.search(lowercase):
-            checks.append(result(Severity.WARNING, evidence=message, facts={"line": message}))
-        elif _SUCCESS.search(lowercase):
-            checks.append(result(Severity.OK, evidence=message, facts={"line": message}))
-    return checks
+def _probe_check(probe: Probe, node: str) -> Finding:
+    """Return the check of one test. A first ping is often lost while a neighbour is resolved, so that is a note."""
+    severity = Severity.INFO if probe.lost else Severity.OK
+    if probe.has_failed:
+        severity = Severity.WARNING
+    return Finding(
+        severity, "pinger.reached", tr("Pinger"), probe.text, object=node, facts={"line": probe.text}
+    )

@@ -10,13 +10,13 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import PINGER
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import DAEMONSETS, NODES, PODS, SERVICES, Cancel, JsonObject, NotFoundError
 from ko_tui.backend.commands.diagnose.checks import DiagnoseScope, diagnose, find_nodes, find_subnet
-from ko_tui.backend.commands.diagnose.pinger import PINGER
 from ko_tui.backend.commands.operations.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.commands.operations.temporary.manifests import RUN_LABEL
 from ko_tui.backend.commands.operations.temporary.run import TemporaryObjects, require_write_access

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 class RowState(Enum):
     """Each has a key, a severity and a title."""
 
-    WELL = "network.well", "ok", N_("no known problem")
+    WELL = "network.well", "ok", N_("OVN allows its traffic; no known problem")
     NODE_UNQUERIED = "network.node_unqueried", "skipped", N_("no known problem; node not queried")
     INSIDE_SKIPPED = "network.inside_skipped", "skipped", N_("OK in OVN; inside not read")
     CHECKING = "network.checking", "ok", N_("checking connections")

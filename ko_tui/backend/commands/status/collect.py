@@ -14,11 +14,13 @@ from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.status.database_updates import raft_version, update_databases
+from ko_tui.backend.commands.status.lost_pings import with_examined_path
 from ko_tui.backend.commands.status.model import (
     CHASSIS,
     PORTS,
     Health,
 )
+from ko_tui.backend.commands.status.pingers import count_pings, nodes_losing_pings
 from ko_tui.backend.commands.status.row_evidence import with_evidence
 from ko_tui.backend.commands.status.rules import evaluate_health
 from ko_tui.backend.commands.status.schedule import (
@@ -110,6 +112,8 @@ def _checked(
             entered_pods=entered,
             pods_not_read=len({nic.pod_key for nic in pods} - entered) if has_looked else None,
             oldest_seconds=schedule.oldest_seconds,
+            oldest_node_seconds=schedule.oldest_node_seconds if is_repeated else None,
+            pings=count_pings(model, (*choice.due, *choice.kept)),
         )
 
 
@@ -121,8 +125,10 @@ def _choose_nodes(model: Model, scope: StatusScope, schedule: Schedule) -> NodeC
         names = list(scope.nodes or all_node_names(model))
         if scope.nodes or scope.queried == "all" or not cluster.live:
             return NodeChoice(names)
-        must_choose = len(names) > MAX_NODES or schedule.node_count > 0
-        suspects = suspect_nodes(cluster, check_scope(model, scope).problems) if must_choose else ()
+        suspects: list[str] = []
+        if len(names) > MAX_NODES or schedule.node_count:
+            suspects += suspect_nodes(cluster, check_scope(model, scope).without_explained_losses)
+            suspects += nodes_losing_pings(cluster, schedule.choose_pingers(names))
         return schedule.choose_nodes(node_versions(cluster), suspects)
     return NodeChoice()
 
@@ -159,6 +165,7 @@ def _central_is_troubled(health: Health) -> bool:
 def _with_findings(cluster: Cluster, health: Health) -> Health:
     """Return a state with its findings. A doubt is listed unless a critical problem, such as lost quorum, is."""
     findings = with_evidence(cluster, evaluate_health(health), health.differences)
+    findings = with_examined_path(cluster, findings, health.checked)
     if all(finding.severity is not Severity.CRITICAL for finding in findings):
         findings = causes_first([*findings, *doubts(cluster)])
     add_flags = cluster.options.add_cluster_flags_to_advice

@@ -127,11 +127,11 @@ class PodConnections(Struct, frozen=True):
 
 
 def describe_counts(check: TargetCheck) -> str:
-    """Return how many pods have each result: ``12 of 15 OK, 3 unknown (default/underlay, …)``."""
+    """Return how many pods have each result: ``OVN allows 12 of 15, 3 unknown (default/underlay, …)``."""
     counts = (
         (
             check.unknown < check.traced,
-            tr("{count:,} of {total:,} OK", count=check.reached, total=check.traced),
+            tr("OVN allows {count:,} of {total:,}", count=check.reached, total=check.traced),
         ),
         (check.failed, tr("{count:,} failing", count=check.failed)),
         (check.partly, tr("{count:,} partly failing", count=check.partly)),

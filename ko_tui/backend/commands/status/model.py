@@ -8,6 +8,7 @@ from msgspec import Struct, field
 
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.commands.status.connections import PodConnections
+from ko_tui.backend.commands.status.pingers import PingCount
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -19,6 +20,7 @@ from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
 from ko_tui.backend.model.state.members import describe_unreached
+from ko_tui.backend.model.state.pinger_output import ProbeKind
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import Untranslated
 from ko_tui.backend.network.difference import Difference, differences_in
@@ -114,6 +116,8 @@ class Health(Struct, frozen=True):
     oldest_seconds: float = (
         0.0  # the age of the oldest result of a command; an open screen renews them in turns
     )
+    oldest_node_seconds: float | None = None  # the same for nodes alone; None if the status is not repeated
+    pings: Mapping[ProbeKind, PingCount] = {}
     databases_unknown: bool = False
     connections: PodConnections | None = None  # once they are traced
     timeline: Timeline | None = None  # only for a live cluster
@@ -136,8 +140,9 @@ class Health(Struct, frozen=True):
     def node_problems(self) -> list[Problem]:
         return [
             problem
-            for problem in self.checked.problems
+            for problem in self.checked.without_explained_losses
             if isinstance(problem.subject, NodeSubject) or problem.key == KeepsLogging.key
+            if problem.severity is not Severity.INFO
         ]
 
     @property

@@ -18,10 +18,12 @@ from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import ChassisHealth, Health, Timeline
+from ko_tui.backend.commands.status.pingers import PingCount
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.row_subjects import UncomparedKind
+from ko_tui.backend.model.state.pinger_output import ProbeKind
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod
 from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint
@@ -76,6 +78,7 @@ class StatusResult(Result, frozen=True, kw_only=True):
     nodes_not_queried: int
     pods_not_read: int | None
     connections: PodConnections | None
+    pings: Mapping[ProbeKind, PingCount]
     faults: Sequence[Finding]
     endpoints: Sequence[LeaderEndpoint]
     waiting: Sequence[WaitingPod]
@@ -194,6 +197,7 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         nodes_not_queried=sum(not chassis.was_queried for chassis in health.chassis),
         pods_not_read=health.pods_not_read,
         connections=health.connections,
+        pings=health.pings,
         faults=[
             *(
                 finding_of(problem, health.namespace)

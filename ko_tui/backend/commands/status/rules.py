@@ -54,9 +54,9 @@ _FIRST = (
 )
 _LAST = ("log.", "row.", "endpoint.", "version.", "growth.")
 _REACHED = {
-    "gateway": N_("Pods reach their gateway"),
-    "dns": N_("Pods reach DNS"),
-    "api": N_("Pods reach the API server"),
+    "gateway": N_("OVN allows pods to reach their gateway"),
+    "dns": N_("OVN allows pods to reach DNS"),
+    "api": N_("OVN allows pods to reach the API server"),
 }
 
 

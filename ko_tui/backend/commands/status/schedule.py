@@ -10,6 +10,7 @@ import math
 import random
 import threading
 from collections.abc import Collection, Hashable, Mapping, Sequence
+from functools import partial
 
 from msgspec import Struct
 
@@ -18,14 +19,18 @@ from ko_tui.util.clock import now
 
 MAX_NODES = 16  # that one status queries
 MAX_SUSPECTS = 12  # of these; the rest is a sample of the others
-# Costs are in commands, so that the limits also hold where each command needs its own exec.
-NODE_COMMANDS = 5  # in two execs
+SMALL_CLUSTER = 10  # nodes, up to which each has its turn within TURN_SECONDS, and all pingers are read
+TURN_SECONDS = 40.0  # with the wait for the next refresh, a fault shows within a minute
+SAMPLED_PINGERS = 2  # that each status reads in a larger cluster; every pinger tests all nodes
 CENTRAL_COMMANDS = 5  # in one exec, for each pod
 KEPT_SECONDS = 1800.0  # after which a node counts as not queried again
 SAMPLE_SECONDS = 60.0  # for which repeated commands take the same sample, so that they use the cache
 
-# The commands that an idle screen runs each minute: at least, more for each node, and at most.
-_NODE_RATE = (3.0, 0.2, 23.0)
+# The queries of nodes each minute. One takes two execs, or up to seven where commands cannot share an exec.
+_SLOW_RATE = 4.6
+_MAX_RATE = 21.0  # including the repeated queries of nodes with a problem
+_REFRESHES = 6  # each minute
+# The commands that an idle screen runs in ovn-central each minute: at least, more for each node, and at most.
 _CENTRAL_RATE = (2.5, 0.1, 12.0)
 _MAX_PAUSE = 30.0  # seconds of a pause that are made up for
 _SEED = random.random()
@@ -39,17 +44,14 @@ class NodeChoice(Struct, frozen=True):
 
 
 class _Turns:
-    """Gives items their turns, the oldest first, at a rate of commands."""
+    """Gives items their turns, the oldest first, at a fixed rate."""
 
-    def __init__(self, rate: tuple[float, float, float]) -> None:
+    def __init__(self) -> None:
         self.read_at: dict[str, float] = {}
-        self._rate = rate
         self._last_turn = now()
 
-    def take(self, costs: Mapping[str, int], nodes: int) -> list[str]:
-        """Return the items whose turn has come. ``costs`` has their commands, and ``nodes`` the cluster's size."""
-        least, per_node, most = self._rate
-        per_minute = min(most, least + per_node * nodes)
+    def take(self, costs: Mapping[str, int], per_minute: float) -> list[str]:
+        """Return the items whose turn has come, so that their ``costs`` add up to ``per_minute``."""
         due = []
         for item in sorted(costs, key=lambda item: self.read_at.get(item, 0.0)):
             turn = self._last_turn + 60 * costs[item] / per_minute
@@ -63,14 +65,17 @@ class _Turns:
 class Schedule:
     """What was queried and when. The first status of a schedule queries as much as a command does. Thread-safe."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, shares_execs: bool = True) -> None:
+        self._shares_execs = shares_execs
         self.began = now()
         self.node_count = 0
         self._lock = threading.Lock()
-        self._nodes = _Turns(_NODE_RATE)
-        self._central = _Turns(_CENTRAL_RATE)
+        self._nodes = _Turns()
+        self._central = _Turns()
         self._central_version: Hashable = None
-        self._node_versions: Mapping[str, Hashable] = {}
+        self._node_versions: Mapping[str, object] = {}
+        self._suspects: Collection[str] = ()
+        self._pinger_turn = 0
         self._troubled_nodes: list[str] = []
         self._central_is_troubled = False
 
@@ -78,42 +83,72 @@ class Schedule:
         """Return the parts of ovn-central to query now: all if its pods have another ``version``, or had a problem."""
         with self._lock:
             is_urgent = self._central_is_troubled or version != self._central_version
-            due = list(costs) if is_urgent else self._central.take(costs, self.node_count)
+            least, per_node, most = _CENTRAL_RATE
+            rate = min(most, least + per_node * self.node_count)
+            due = list(costs) if is_urgent else self._central.take(costs, rate)
             self._central_version = version
             self._central.read_at |= dict.fromkeys(due, now())
             return due
 
-    def choose_nodes(self, versions: Mapping[str, Hashable], suspects: Sequence[str]) -> NodeChoice:
-        """Return the nodes to query. ``versions`` has a value for each node that changes when its pod does."""
+    def choose_pingers(self, nodes: Sequence[str]) -> Sequence[str]:
+        """Return the nodes whose pingers are read before :meth:`choose_nodes`."""
+        if len(nodes) <= SMALL_CLUSTER:
+            return nodes
+        with self._lock:
+            self._pinger_turn += SAMPLED_PINGERS
+            return [nodes[(self._pinger_turn + step) % len(nodes)] for step in range(SAMPLED_PINGERS)]
+
+    def choose_nodes(self, versions: Mapping[str, object], suspects: Sequence[str]) -> NodeChoice:
+        """Return the nodes to query. A new suspect, or a node with another value in ``versions``, is due at once."""
         with self._lock:
             read_at = self._nodes.read_at
-            is_first = not self._node_versions
-            changed = [node for node in versions if self._node_versions.get(node) != versions[node]]
-            urgent = [node for node in dict.fromkeys((*self._troubled_nodes, *suspects)) if node in versions]
-            for node in list(read_at):
-                if node not in versions or now() - read_at[node] > KEPT_SECONDS:
+            suspects = [node for node in dict.fromkeys(suspects) if node in versions]
+            due = self._urgent_nodes(versions, suspects)
+            for node in list(read_at):  # an urgent node that is not queried now has no valid result
+                if node in due or node not in versions or now() - read_at[node] > KEPT_SECONDS:
                     del read_at[node]
-            for node in (*changed, *urgent):  # if it is not queried now, its result is no longer valid
-                read_at.pop(node, None)
-            due = list(dict.fromkeys((*urgent, *(() if is_first else changed))))
             if len(versions) > MAX_NODES:
                 due = due[:MAX_SUSPECTS]
             others = _shuffled(versions.keys() - due)
-            if is_first:
-                due += others[: MAX_NODES - len(due)]
+            if self._node_versions:
+                due += self._take_turns(others, {*suspects, *self._troubled_nodes}, len(versions))
             else:
-                due += self._nodes.take(dict.fromkeys(others, NODE_COMMANDS), len(versions))
+                due += others[: MAX_NODES - len(due)]
+            self._suspects = set(suspects)
             choice = NodeChoice(due, read_at.keys() - due)
             read_at |= dict.fromkeys(due, now())
             self._node_versions = versions
             self.node_count = len(versions)
             return choice
 
+    def _urgent_nodes(self, versions: Mapping[str, object], suspects: Sequence[str]) -> list[str]:
+        known = {*self._suspects, *self._troubled_nodes}
+        before = self._node_versions or versions
+        changed = (node for node in versions if before.get(node) != versions[node])
+        return list(dict.fromkeys((*changed, *(node for node in suspects if node not in known))))
+
+    def _take_turns(self, nodes: Sequence[str], troubled: Collection[str], total: int) -> list[str]:
+        """Return as many troubled nodes as the rate leaves room for, and the others whose turn has come."""
+        # A larger cluster needs more of its execs to follow the databases.
+        rate = max(_SLOW_RATE, min(total, SMALL_CLUSTER**2 / max(total, 1)) * 60 / TURN_SECONDS)
+        room = int((_MAX_RATE - rate) / _REFRESHES)
+        if not self._shares_execs:
+            rate, room = _SLOW_RATE, 1
+        oldest_first = sorted(nodes, key=lambda node: self._nodes.read_at.get(node, 0.0))
+        repeated = [node for node in oldest_first if node in troubled][:room]
+        return repeated + self._nodes.take({node: 1 for node in nodes if node not in repeated}, rate)
+
     def record_trouble(self, nodes: Collection[str], *, central: bool) -> None:
-        """Record what had a problem. It is queried with every status, so that its recovery is seen."""
+        """Record what had a problem. It is queried more often, so that its recovery is seen."""
         with self._lock:
             self._troubled_nodes = sorted(nodes)
             self._central_is_troubled = central
+
+    @property
+    def oldest_node_seconds(self) -> float:
+        """The age of the oldest result of a node."""
+        with self._lock:
+            return now() - min(self._nodes.read_at.values(), default=now())
 
     @property
     def oldest_seconds(self) -> float:
@@ -129,7 +164,8 @@ def session_schedule(cluster: Cluster) -> Schedule:
     cached = cluster.cache.peek("status schedule")
     if cached is not None and cached.value.began < cluster.cache.renewed_at:
         cluster.cache.forget("status schedule")
-    return cluster.cache.get("status schedule", Schedule, max_age=math.inf).value
+    create = partial(Schedule, shares_execs=cluster.runner.runs_batches)
+    return cluster.cache.get("status schedule", create, max_age=math.inf).value
 
 
 def _shuffled(nodes: Collection[str]) -> list[str]:

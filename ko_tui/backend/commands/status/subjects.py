@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.cluster.pods import CENTRAL
+from ko_tui.backend.access.cluster.pods import CENTRAL, PINGER
 from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.commands.status.model import (
     CHASSIS,
@@ -59,7 +59,7 @@ _PARTS = {
     "Node": NODE_CONDITIONS,
     OPEN_VSWITCH: TUNNELS,
     INSIDE_PODS: INSIDE_PODS,
-    **{source: source for source in (*PLANE_SOURCES, "logs")},
+    **{source: source for source in (*PLANE_SOURCES, "logs", PINGER)},
     **dict.fromkeys(("Service", "EndpointSlice", "Service_Monitor"), LOAD_BALANCERS),
     **OBJECT_SOURCES,
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Hashable, Iterable, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -13,20 +14,30 @@ from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.nodes import CHASSIS_AGE
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.chassis import read_chassis
+from ko_tui.backend.model.state.chassis import ChassisTable, read_chassis
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.nodes.logs import NodeLogs
+from ko_tui.backend.network.objects.events import node_warnings
 
 
-def node_versions(cluster: Cluster) -> dict[str, Hashable]:
-    """Return every node with a value that changes when its Open vSwitch pod restarts, or its readiness changes."""
-    pods: dict[str, list[Pod]] = {}
-    for pod in _node_pods(cluster, *OVS_LABELS):
-        pods.setdefault(pod.node, []).append(pod)
+def node_versions(cluster: Cluster) -> dict[str, object]:
+    """Return every node with a value that changes with its conditions, daemons, chassis and warnings."""
+    pods = defaultdict(list)
+    for pod in (*_node_pods(cluster, *OVS_LABELS), *_node_pods(cluster, CNI)):
+        pods[pod.node].append(pod)
+    warnings = defaultdict(set)
+    for event in read_or((), node_warnings, cluster):
+        warnings[event.object_key].add(event.metadata.name)
+    chassis = read_or(ChassisTable((), 0.0), read_chassis, cluster, CHASSIS_AGE).by_node
     return {
-        node.name: (node.is_ready, pod_versions(pods.get(node.name, ())))
+        node.name: (
+            {condition.type for condition in node.conditions if condition.is_true},
+            pod_versions(pods[node.name]),
+            chassis.get(node.name),
+            warnings[node.name],
+        )
         for node in map(Node, cluster.objects(NODES))
     }
 
@@ -67,7 +78,7 @@ def faulty_nodes(health: Health) -> set[str]:
     """Return the nodes that a problem of a node or a port concerns, or that keep logging an error."""
     return {
         node
-        for problem in health.checked.problems
+        for problem in health.checked.without_explained_losses
         if problem.severity is not Severity.INFO and not isinstance(problem.subject, PlaneSubject)
         for node in problem.nodes
     }

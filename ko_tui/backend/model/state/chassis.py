@@ -44,6 +44,10 @@ class Chassis(Struct, frozen=True, kw_only=True):
         """The names that its node can have: the host name with and without its domain."""
         return self.hostname, self.hostname.partition(".")[0]
 
+    def shares_zone(self, zones: frozenset[str]) -> bool:
+        """Return whether it has one of some transport zones, or both have none (ovn-controller(8))."""
+        return self.zones == zones or not self.zones.isdisjoint(zones)
+
 
 class ChassisTable(Struct, frozen=True, dict=True):
     """All chassis. The first one applied the newest configuration at ``applied_at`` (Unix time; 0 if unknown)."""
@@ -73,9 +77,9 @@ class ChassisTable(Struct, frozen=True, dict=True):
         return {chassis.uuid: chassis.hostname for chassis in self.rows}
 
     def peers_of(self, own: Chassis) -> list[Chassis]:
-        """Return those that a chassis needs a tunnel to: they share a zone, or both have none (ovn-controller(8))."""
+        """Return those that a chassis needs a tunnel to."""
         others = (other for other in self.local if other is not own and self.by_node[other.hostname] is other)
-        return [other for other in others if other.zones == own.zones or other.zones & own.zones]
+        return [other for other in others if other.shares_zone(own.zones)]
 
 
 def read_chassis(cluster: Cluster, max_age: float = MAX_AGE) -> ChassisTable:

@@ -9,7 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, ovs_pod, tool_container
+from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, ready_pod, tool_container
 from ko_tui.backend.access.kinds.containers import image_tag
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, PodRef
@@ -34,7 +34,7 @@ def rejected_flow(cluster: Cluster, node: str) -> RejectedFlow | None:
     The log is read only if the node runs another release than ovn-central. Raises KoError if that read fails.
     """
     try:
-        item = ovs_pod(cluster.app_pods(*OVS_LABELS), node)
+        item = ready_pod(cluster.app_pods(*OVS_LABELS), node)
         own = set(map(_release, Pod(item).images))
         central = {_release(image) for pod in cluster.app_pods(CENTRAL) for image in Pod(pod).images}
     except KoError:

@@ -111,14 +111,14 @@ def _nodes_without_pod(cluster: Cluster, name: str) -> list[Node]:
     nodes = [
         node
         for node in map(Node, cluster.objects(NODES))
-        if node.name not in served and _needs_pods(cluster, node)
+        if node.name not in served and needs_pods(cluster, node)
     ]
     if nodes and name in _ON_EACH_NODE:
         served = {Pod(item).node for item in cluster.app_pods(*_ON_EACH_NODE[name])}
     return [node for node in nodes if node.name not in served]
 
 
-def _needs_pods(cluster: Cluster, node: Node) -> bool:
+def needs_pods(cluster: Cluster, node: Node) -> bool:
     """Return whether a node runs Linux, and has had the time to get its labels and lose its first taints."""
     created = node.metadata.creation_timestamp
     is_new = bool(created) and seconds_since(cluster, created) < STARTUP_SECONDS

@@ -14,6 +14,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane import (  # noqa: F401 (registers the checks)
     components,
     invalid_rows,
+    kube_proxy,
     northd,
     placement,
     startup,

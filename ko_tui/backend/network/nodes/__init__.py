@@ -1,5 +1,5 @@
-"""Nodes: their conditions, chassis, daemons, devices and tunnels."""
+"""Nodes: their conditions, chassis, daemons, devices, tunnels and pingers."""
 
-from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
+from ko_tui.backend.network.nodes import conditions, daemons, devices, pinger, registration, tunnels
 
-__all__ = ["conditions", "daemons", "devices", "registration", "tunnels"]
+__all__ = ["conditions", "daemons", "devices", "pinger", "registration", "tunnels"]

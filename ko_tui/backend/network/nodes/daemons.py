@@ -16,6 +16,7 @@ from ko_tui.backend.model.nodes import (
     controller_status,
     flow_count,
     in_userspace,
+    is_controller_paused,
     lag_seconds,
     last_rejected_flow,
     ovs_pod_name,
@@ -125,6 +126,20 @@ class ControllerStopped(Disconnected, frozen=True):
     advice = _READ_LOG
 
 
+class Paused(Problem, frozen=True):
+    key = "chassis.paused"
+    verdict = Verdict.UNKNOWN
+    title = N_("ovn-controller on {node} is paused")
+    many = N_("ovn-controller on {count} nodes is paused")
+    brief = Disconnected.brief
+    effect = Disconnected.effect
+    advice = N_("Resume it: kubectl exec -n {namespace} {pod} -- ovn-appctl -t ovn-controller debug/resume")
+    pod: str
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, (Behind, NoFlows, Stuck)) or (other.delay > 0 and not other.is_central)
+
+
 class Stuck(Problem, frozen=True):
     key = "chassis.stuck"
     verdict = Verdict.UNKNOWN
@@ -216,6 +231,13 @@ def check_controller(model: Model, node: NodeSubject) -> Iterator[Problem]:
         yield ControllerStopped(node, status.why, pod)
     else:
         yield ControllerSilent(node, status.why, pod)
+
+
+@NodeSubject.check
+def check_not_paused(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that ovn-controller is not paused."""
+    if is_controller_paused(model, node.name):
+        yield Paused(node, ovs_pod_name(model, node.name))
 
 
 @NodeSubject.check

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ovs_pod
+from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ready_pod
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.cluster.tool_errors import lacks_file, require_success
 from ko_tui.backend.access.kinds.pods import Pod
@@ -34,7 +34,7 @@ from ko_tui.util.escaping import utc_time
 
 RECENT_SECONDS = 600.0  # a message that was last logged before that is only a note
 MIN_REPEATS = 3
-LOG_AGE = 60.0  # seconds for which a log is cached
+LOG_AGE = 30.0  # seconds for which a log is cached
 _VSWITCHD_LOG = "/var/log/openvswitch/ovs-vswitchd.log"  # it is not in the log of any container
 
 
@@ -124,7 +124,7 @@ def _read_messages(cluster: Cluster, node: str) -> list[LogMessage]:
 def _ready_since(cluster: Cluster, node: str, daemon: str) -> str:
     """Return when the pod of a daemon last became ready. What it logged until then is over."""
     pods = cluster.app_pods(CNI) if daemon == CNI else cluster.app_pods(*OVS_LABELS)
-    ready = Pod(ovs_pod(pods, node)).condition("Ready")
+    ready = Pod(ready_pod(pods, node)).condition("Ready")
     return ready.since if ready else ""
 
 

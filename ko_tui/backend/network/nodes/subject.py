@@ -13,6 +13,7 @@ from ko_tui.backend.model.nodes import (
     node_reads,
     node_state,
 )
+from ko_tui.backend.model.pingers import pinger_results
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.ovn.object_ref import ObjectRef
@@ -38,7 +39,10 @@ class NodeSubject(Subject, frozen=True):
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         if not model.may_query(self.name):
             return ()
-        requests = (SlowRead(partial(read, model, self.name)) for read in (last_rejected_flow, node_state))
+        requests = (
+            SlowRead(partial(read, model, self.name))
+            for read in (last_rejected_flow, node_state, pinger_results)
+        )
         return [*node_reads(model, self.name), *requests]
 
     def in_model(self, model: Model) -> Self | None:

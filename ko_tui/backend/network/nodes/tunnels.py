@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import pairwise, takewhile
 
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.model.facts import derived
@@ -135,6 +135,30 @@ class OtherTunnelType(TunnelProblem, frozen=True):
         return super().affects(path) and any(chassis.tunnel_types.isdisjoint(self.own) for chassis in on_path)
 
 
+class OtherZone(TunnelProblem, frozen=True):
+    key = "chassis.transport_zone"
+    title = N_("Node {node} shares no transport zone with other nodes")
+    many = N_("{count} nodes share no transport zone with other nodes")
+    brief = N_("its node is in another transport zone")
+    evidence = N_('ovn-transport-zones is "{own}" there, and "{others}" on {other}')
+    effect = OtherTunnelType.effect
+    advice = N_(
+        "Give them a common zone, or remove the zones: kubectl ko vsctl {zoned} remove Open_vSwitch . "
+        "external_ids ovn-transport-zones"
+    )
+    own: str
+    other: str
+    others: str
+
+    def facts(self) -> dict[str, object]:
+        return super().facts() | {"zoned": self.subject.node if self.own else self.other}
+
+    def affects(self, path: PacketPath) -> bool:
+        hops = (hop for hop in pairwise(path.tunnel_nodes) if self.subject.node in hop)
+        ends = ([chassis_of(path.model, node) for node in hop] for hop in hops)
+        return any(near and far and not near.shares_zone(far.zones) for near, far in ends)
+
+
 class NoTunnel(PeerProblem, frozen=True):
     key = "chassis.tunnel"
     severity = Severity.WARNING
@@ -193,6 +217,26 @@ def check_tunnel_type(model: Model, node: NodeSubject) -> Iterator[Problem]:
 def _usual_tunnel_type(model: Model) -> str:
     counts = Counter(kind for chassis in chassis_table(model).local for kind in chassis.tunnel_types)
     return max(sorted(counts), key=counts.__getitem__)
+
+
+@NodeSubject.check
+def check_transport_zones(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that the node shares a zone with each larger group of nodes. Kube-OVN needs tunnels between all."""
+    own = chassis_of(model, node.name)
+    if own is None:
+        return
+    for other in takewhile(lambda chassis: chassis.zones != own.zones, _zone_groups(model)):
+        if not own.shares_zone(other.zones):
+            yield OtherZone(node, ",".join(sorted(own.zones)), other.hostname, ",".join(sorted(other.zones)))
+            return
+
+
+@derived
+def _zone_groups(model: Model) -> Sequence[Chassis]:
+    """Return one chassis for each set of zones, the most common first."""
+    local = sorted(chassis_table(model).local, key=lambda chassis: (sorted(chassis.zones), chassis.hostname))
+    examples = {chassis.zones: chassis for chassis in local}
+    return [examples[zones] for zones, _ in Counter(chassis.zones for chassis in local).most_common()]
 
 
 @NodeSubject.check

@@ -8,6 +8,7 @@ from functools import partial
 from math import inf
 from typing import Self
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
@@ -98,7 +99,8 @@ def check_warning(model: Model, subject: WarnedObject) -> Iterator[Problem]:
 def _repeating(model: Model) -> Mapping[tuple[str, str], Event]:
     """Return the last warning that repeats, by the kind and the key of its object.
 
-    Events are not watched. They are read again only while one repeats, and after an object was added or edited.
+    Events are not watched. Except for nodes, they are read again only while one repeats, and after an object was
+    added or edited.
     """
     cache = model.cluster.cache
     fetch = partial(_list_warnings, model)
@@ -106,19 +108,30 @@ def _repeating(model: Model) -> Mapping[tuple[str, str], Event]:
     cached = cache.get(_repeating, fetch, max_age=REPEAT_SECONDS if _has_webhook(model) else inf)
     if cached.value or cached.taken_at < cache.renewed_at or _was_edited(model, cached.age + REREAD_SECONDS):
         cached = cache.get(_repeating, fetch, max_age=REREAD_SECONDS)
-    return {
-        (event.object_kind, event.object_key): event for event in cached.value if event.count >= MIN_REPEATS
-    }
+    events = [*cached.value, *_recent(model, node_warnings(model.cluster))]
+    return {(event.object_kind, event.object_key): event for event in events if event.count >= MIN_REPEATS}
+
+
+def node_warnings(cluster: Cluster) -> list[Event]:
+    """Return the warnings about nodes, which are in the namespace default. Raises KoError."""
+    listing = cluster.source.list(
+        EVENTS, namespace="default", field_selector="type=Warning", cancel=current_cancel()
+    )
+    return [event for event in map(Event, listing.items) if event.object_kind == "Node"]
 
 
 def _list_warnings(model: Model) -> list[Event]:
-    """Return the recent warnings about the network, the latest last."""
     request = partial(model.cluster.source.list, EVENTS, cancel=current_cancel())
     namespaces = {"default", *(item.namespace for item in _known_objects(model))} - {""}
     listings = [request(namespace=name, field_selector="type=Warning") for name in sorted(namespaces)]
     if _has_webhook(model):
         listings.append(request(field_selector=_REFUSED))
-    events = filter(_is_about_network, (Event(item) for listing in listings for item in listing.items))
+    return _recent(model, (Event(item) for listing in listings for item in listing.items))
+
+
+def _recent(model: Model, warnings: Iterable[Event]) -> list[Event]:
+    """Return the recent warnings about the network, the latest last."""
+    events = filter(_is_about_network, warnings)
     recent = (event for event in events if is_within(model, event.last_seen, REPEAT_SECONDS))
     return sorted(recent, key=lambda event: event.last_seen)
 

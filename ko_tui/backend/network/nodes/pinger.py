@@ -1,0 +1,199 @@
+"""Report the real packets that the kube-ovn-pinger of a node loses, whatever the databases predict."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+from ko_tui.backend.access.cluster.label_selectors import selector_matches
+from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.policies import NetworkPolicy
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.pingers import PingerResults, PingTarget, pinger_results
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.verdict import Verdict
+
+API_SERVICE = "default/kubernetes"
+DNS_SERVICE = f"{SYSTEM_NAMESPACE}/kube-dns"
+_READ_LOG = N_("Read its log: kubectl logs -n {namespace} {pod_name} --tail=40")
+
+
+class PingerProblem(Problem, frozen=True):
+    """The pinger ``pod`` gets no reply from ``address``. ``involved`` names the subjects on that path."""
+
+    verdict = Verdict.UNKNOWN
+    effect = N_("Real packets are lost on this path.")
+    advice = N_("Find where they are lost: ko-tui trace {connection}")
+    pod: str
+    address: str
+    involved: tuple[str, ...]
+
+    @property
+    def connection(self) -> tuple[str, ...]:
+        """The arguments of its trace."""
+        return self.pod, self.address, "icmp"
+
+    @property
+    def possible_causes(self) -> Iterable[str]:
+        return self.subject.name, self.pod, *self.involved
+
+    def facts(self) -> dict[str, object]:
+        pod_name = self.pod.partition("/")[2]
+        return super().facts() | {"connection": " ".join(self.connection), "pod_name": pod_name}
+
+    def follows_from(self, cause: Problem) -> bool:
+        if isinstance(cause, PingerProblem):
+            return isinstance(cause, Isolated) and not isinstance(self, Isolated)
+        is_elsewhere = len(cause.nodes) > 1 and not set(cause.nodes) <= set(self.possible_causes)
+        return cause.verdict is not None and cause.severity is not Severity.INFO and not is_elsewhere
+
+
+class Isolated(PingerProblem, frozen=True):
+    key = "pinger.isolated"
+    severity = Severity.CRITICAL
+    title = N_("The pinger on {node} reaches no pod on another node")
+    many = N_("The pingers on {count} nodes reach no pod on another node")
+    brief = N_("the pinger of its node reaches no other node")
+
+    def affects(self, path: PacketPath) -> bool:
+        return self.subject.node in _nodes_on(path) and len(_nodes_on(path)) > 1
+
+    def follows_from(self, cause: Problem) -> bool:
+        return self.subject.node in cause.nodes and super().follows_from(cause)
+
+
+class PodUnreached(PingerProblem, frozen=True):
+    key = "pinger.pod"
+    title = N_("The pinger on {node} cannot reach the one on {other}")
+    many = N_("Pings between pods fail on {count} paths")
+    other: str
+
+    @property
+    def label(self) -> str:
+        return tr(
+            "{node} to {other} ({address})", node=self.subject.node, other=self.other, address=self.address
+        )
+
+    @property
+    def nodes(self) -> Sequence[str]:
+        return self.subject.node, self.other
+
+    def affects(self, path: PacketPath) -> bool:
+        is_same_family = (":" in self.address) == (":" in path.destination)
+        return is_same_family and _nodes_on(path).issuperset(self.nodes)
+
+
+class NodeUnreached(PodUnreached, frozen=True):
+    key = "pinger.node"
+    title = N_("The pinger on {node} cannot reach node {other} ({address})")
+    many = N_("Pings from pods to nodes fail on {count} paths")
+
+    def affects(self, path: PacketPath) -> bool:
+        return (path.end_nodes[0], path.destination) == (self.subject.node, self.address)
+
+
+class ApiUnreached(PingerProblem, frozen=True):
+    key = "pinger.api"
+    title = N_("The pinger on {node} cannot reach the API server")
+    many = N_("The pingers on {count} nodes cannot reach the API server")
+    effect = N_("Other pods there probably have the same error.")
+    advice = _READ_LOG
+
+    @property
+    def connection(self) -> tuple[str, ...]:
+        return self.pod, f"svc/{API_SERVICE}", "tcp", "443"
+
+    def affects(self, path: PacketPath) -> bool:
+        return (path.end_nodes[0], path.destination) == (self.subject.node, self.address)
+
+
+class DnsFails(ApiUnreached, frozen=True):
+    key = "pinger.dns"
+    title = N_("DNS lookups of the pinger on {node} fail")
+    many = N_("DNS lookups of the pingers on {count} nodes fail")
+
+    @property
+    def connection(self) -> tuple[str, ...]:
+        return self.pod, f"svc/{DNS_SERVICE}", "udp", "53"
+
+
+class Filtered(Problem, frozen=True):
+    key = "pinger.filtered"
+    severity = Severity.INFO
+    title = N_("Tests of kube-ovn-pinger fail, and NetworkPolicy {policy} selects it")
+    effect = N_("Its results may not apply to other pods, so they are not used.")
+    policy: str
+
+
+def _nodes_on(path: PacketPath) -> set[str]:
+    return {*path.end_nodes, *path.tunnel_nodes} - {""}
+
+
+@NodeSubject.check
+def check_pinger(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that the pinger of a node reaches the other pingers, the nodes, DNS and the API server."""
+    results = pinger_results(model, node.name)
+    if not results.failed:
+        return
+    if policy := _selecting_policy(model, results.pod):
+        yield Filtered(node, policy)
+        return
+    failed = sorted(results.failed)
+    if _is_isolated(results):
+        peers = [target for target in failed if target.kind == "pod"]
+        yield Isolated(node, results.pod, peers[0].address, tuple(peer.node for peer in peers))
+        failed = [target for target in failed if target.kind != "pod"]
+    yield from filter(None, (_problem_of(model, node, results.pod, target) for target in failed))
+
+
+def _is_isolated(results: PingerResults) -> bool:
+    return len(_peer_nodes(results.failed)) > 1 and not _peer_nodes(results.passed)
+
+
+def _peer_nodes(targets: Collection[PingTarget]) -> set[str]:
+    return {target.node for target in targets if target.kind == "pod"}
+
+
+def _selecting_policy(model: Model, key: str) -> str:
+    pod = model.object(Pod, key)
+    if pod is None:
+        return ""
+    policies = model.objects(NetworkPolicy, pod.namespace)
+    selecting = (
+        policy.key
+        for policy in policies
+        if selector_matches(policy.raw.spec.get("podSelector") or {}, pod.labels)
+    )
+    return min(selecting, default="")
+
+
+def _problem_of(model: Model, node: NodeSubject, pod: str, target: PingTarget) -> Problem | None:
+    own_port = f"node//{node.name}"
+    if target.kind == "pod":
+        return PodUnreached(node, pod, target.address, (target.node, target.pod), target.node)
+    if target.kind == "api":
+        return ApiUnreached(node, pod, _cluster_ip(model, API_SERVICE), (own_port, API_SERVICE))
+    if target.kind == "dns":
+        return DnsFails(node, pod, _cluster_ip(model, DNS_SERVICE), (*_dns_servers(model), DNS_SERVICE))
+    if model.object(Node, target.node) is None:
+        return None
+    involved = target.node, f"node//{target.node}", own_port
+    return NodeUnreached(node, pod, target.address, involved, target.node)
+
+
+def _cluster_ip(model: Model, key: str) -> str:
+    service = model.object(Service, key)
+    return service.spec.cluster_ip if service else ""
+
+
+def _dns_servers(model: Model) -> Iterator[str]:
+    """Yield the DNS pods and their nodes."""
+    for pod in model.objects(Pod, SYSTEM_NAMESPACE):
+        if pod.labels.get("k8s-app") == "kube-dns":
+            yield from (pod.node, pod.key)

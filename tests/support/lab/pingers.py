@@ -1,0 +1,53 @@
+"""Pinger pods in the lab's pod network. No package has kube-ovn-pinger, so ping(8) sends their packets."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from tests.support.lab.api.store import Object
+from tests.support.lab.places import run, until
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import NODES
+from tests.support.pinger_log import log_line, ping
+
+PINGER = "kube-ovn-pinger"
+
+
+class Pingers:
+    """Replaces the lab's pingers, which are on the host network, for the rest of its life."""
+
+    def __init__(self, lab: RunningLab) -> None:
+        self._lab = lab
+        lab.patch(
+            "DaemonSet",
+            PINGER,
+            "kube-system",
+            lambda item: item["spec"]["template"]["spec"].pop("hostNetwork"),
+        )
+        until(lambda: len(self.pods()) == len(NODES), "the new pingers")
+
+    def pods(self) -> list[Object]:
+        server = self._lab.server
+        entries, _ = server.store.all(server.catalogue.of("Pod"), "kube-system")
+        pods = (entry.object for entry in entries if entry.object["metadata"]["name"].startswith(PINGER))
+        return [pod for pod in pods if not pod["spec"].get("hostNetwork") and pod["status"].get("podIP")]
+
+    def log_file(self, pod: Object) -> Path:
+        return self._lab.cluster.node_place(pod["spec"]["nodeName"]).path(f"/var/log/kube-ovn/{PINGER}.log")
+
+    def run_round(self) -> int:
+        """Ping each pinger from each, log the results, and return the number of failures."""
+        with ThreadPoolExecutor() as pool:
+            return sum(pool.map(self._ping_peers, self.pods()))
+
+    def _ping_peers(self, pod: Object) -> int:
+        prefix = self._lab.runtime.exec_prefix(self._lab.server.controllers.sandbox(pod), "pinger")
+        failures = 0
+        with self.log_file(pod).open("a") as log:
+            for peer in self.pods():
+                address = peer["status"]["podIP"]
+                has_failed = run(*prefix, "ping", "-c1", "-w1", "-i0.2", address, check=False).returncode != 0
+                log.write(log_line(ping("pod", peer["metadata"]["name"], address, 3 * has_failed)))
+                failures += has_failed
+        return failures

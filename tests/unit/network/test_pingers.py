@@ -1,0 +1,82 @@
+"""Which lines of a pinger's log are a problem, and what explains it."""
+
+from __future__ import annotations
+
+import pytest
+
+from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError
+from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.status.pingers import PingCount, nodes_losing_pings
+from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.model.pingers import CURRENT_SECONDS
+from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.pinger import Isolated, PodUnreached
+from ko_tui.backend.network.nodes.tunnels import WrongTunnelAddress
+from tests.support.changed_rows import ChangedCluster
+from tests.support.examples.nodes import NODE
+from tests.support.examples.pingers import OTHERS, log, lose_pings, ping_to, pod_on
+from tests.support.pinger_log import API_OK, DNS_OK, ping
+from tests.unit.network.questions import POD, TO_POD, make, problem_types, traced
+
+
+def test_what_is_not_a_problem(cluster: ChangedCluster) -> None:
+    lost = ping_to(cluster, OTHERS[0])
+    harmless = {
+        "recovered": (lost, lost, ping_to(cluster, OTHERS[0], 0)),
+        "some replies": (ping_to(cluster, OTHERS[0], 2),),
+        "deleted pod": (ping("pod", "kube-ovn-pinger-gone", "10.16.0.5"),),
+        "deleted node": (ping("node", "gone", "172.18.0.9"),),
+        "no internet": (API_OK, DNS_OK, "failed to resolve dns example.org., no such host"),
+    }
+    for name, messages in harmless.items():
+        log(cluster, *messages)
+        assert not problem_types(cluster), name
+    log(cluster, lost, age=CURRENT_SECONDS + 5)
+    assert not problem_types(cluster)
+
+
+def test_one_failure_only_makes_its_target_suspect(cluster: ChangedCluster) -> None:
+    log(cluster, ping_to(cluster, OTHERS[0]), rounds=1)
+    assert not problem_types(cluster)
+    assert list(nodes_losing_pings(cluster.session, [NODE, *OTHERS])) == [OTHERS[0]]
+
+
+def test_failure_concerns_only_its_two_nodes(cluster: ChangedCluster) -> None:
+    before = traced(cluster, TO_POD)
+    lose_pings(cluster, OTHERS[1:])
+    assert problem_types(cluster) == [PodUnreached]
+    assert traced(cluster, TO_POD) == before
+
+
+def test_failures_are_below_their_cause_and_blame_one_node(cluster: ChangedCluster) -> None:
+    def causes() -> dict[str, tuple[str | None, bool]]:
+        status = Status().run(cluster.session)
+        assert status.health.working_nodes() == set(OTHERS)
+        losses = (finding for finding in status.findings if finding.key.startswith("pinger."))
+        return {loss.key: (loss.facts.get("caused_by"), "traced" in loss.facts) for loss in losses}
+
+    lose_pings(cluster)
+    for node in OTHERS:
+        lose_pings(cluster, (NODE,), node)
+    assert causes() == {Isolated.key: (None, True), PodUnreached.key: (Isolated.key, False)}
+    make(cluster, WrongTunnelAddress)
+    assert set(causes().values()) == {(WrongTunnelAddress.key, False)}
+
+
+def test_status_counts_only_what_a_pinger_has_tested(cluster: ChangedCluster) -> None:
+    log(cluster, API_OK, ping_to(cluster, OTHERS[0]), DNS_OK)
+    counts = {"pod": PingCount(0, 1), "dns": PingCount(1, 1), "api": PingCount(1, 1)}
+    assert Status().run(cluster.session).pings == counts
+
+
+def test_missing_cni_pod_is_not_called_open_vswitch(cluster: ChangedCluster) -> None:
+    cluster.delete_object("Pod", pod_on(cluster, NODE, CNI).key)
+    with pytest.raises(ComponentNotFoundError, match=CNI):
+        cluster.session.cni(NODE)
+
+
+def test_pod_may_keep_its_network_without_its_kubelet(cluster: ChangedCluster) -> None:
+    make(cluster, NotReady)
+    why = Why(POD).run(cluster.session)
+    assert NotReady.key in [finding.key for finding in why.findings]
+    assert "has no network" not in str(why)
