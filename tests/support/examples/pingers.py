@@ -47,12 +47,16 @@ def _deny_all(cluster: ChangedCluster) -> None:
 
 
 def _omit_kube_proxy(cluster: ChangedCluster) -> None:
-    cluster.delete_object("Pod", pod_on(cluster, NODE, "kube-proxy").key)
-    cluster.edit_object(
-        "DaemonSet",
-        "kube-system/kube-proxy",
-        lambda item: item["spec"].update(template={"spec": {"nodeSelector": {"proxy": "yes"}}}),
-    )
+    metadata = ESTABLISHED | {
+        "name": "kube-proxy",
+        "namespace": "kube-system",
+        "labels": {"k8s-app": "kube-proxy"},
+    }
+    template = {"spec": {"nodeSelector": {"proxy": "yes"}}}
+    cluster.add_object("DaemonSet", {"metadata": metadata, "spec": {"template": template}})
+    for node in OTHERS:
+        pod = {"spec": {"nodeName": node, "hostNetwork": True}, "status": {"phase": "Running"}}
+        cluster.add_object("Pod", {"metadata": metadata | {"name": f"kube-proxy-{node}"}, **pod})
 
 
 EXAMPLES = [

@@ -23,7 +23,7 @@ class Pingers:
             "DaemonSet",
             PINGER,
             "kube-system",
-            lambda item: item["spec"]["template"]["spec"].pop("hostNetwork"),
+            lambda item: item["spec"]["template"]["spec"].update(hostNetwork=False),
         )
         until(lambda: len(self.pods()) == len(NODES), "the new pingers")
 
