@@ -13,9 +13,10 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.access.kinds.attachments import parse_attachments
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.kinds.nodes import Node
-from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.i18n import tr
@@ -62,6 +63,8 @@ class Endpoint(Struct, frozen=True):
     outside: tuple[str, ...] = ()  # the load balancer addresses and externalIPs of a Service
     security_groups: tuple[str, ...] = ()
     attached: tuple[Endpoint, ...] = ()  # the other NICs of a pod, if this is its first
+    resolver: str = ""  # see PodSpec.resolver
+    has_default_route: bool = False  # an annotation gives it to this attachment
 
     @property
     def key(self) -> str:
@@ -106,14 +109,19 @@ class Endpoint(Struct, frozen=True):
         """Return the first address of a family (4 or 6), or ""."""
         return next((ip for ip in self.ips if (":" in ip) == (family == 6)), "")
 
+    def subnet_ip(self, family: int) -> str:
+        """Return the address of a family in its own subnet: for a node, that of ovn0. Without one, :meth:`ip`."""
+        own = (ip for ip in self.ips if in_networks(ip, self.cidr) and (":" in ip) == (family == 6))
+        return next(own, self.ip(family))
+
     def nic_to(self, addresses: Iterable[str]) -> Endpoint:
-        """Return the NIC on which a pod sends to a receiver: the one in the receiver's subnet, else the first."""
+        """Return the NIC on which a pod sends to a receiver: the one in the receiver's subnet, else its default."""
         if not self.attached:
             return self
         for nic in (self, *self.attached):
             if nic.lsp and any(in_networks(address, nic.cidr) for address in addresses):
                 return nic
-        return self
+        return next((nic for nic in self.attached if nic.has_default_route and nic.ips), self)
 
 
 def by_address(endpoints: Iterable[Endpoint]) -> dict[str, list[Endpoint]]:
@@ -163,6 +171,7 @@ def nics_of_pod(pod: Pod) -> list[Endpoint]:
         ready=pod.is_ready,
         restarts=pod.restarts,
         uid=pod.uid,
+        resolver=pod.spec.resolver,
         workload=intern(workload_of(pod.raw)),
         ports=shared(tuple([_format_port(port.port, port.protocol, port.name) for port in pod.ports])),
     )
@@ -222,7 +231,16 @@ def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
         vlan=annotation("vlan_id", provider),
         why_untraceable=why_untraceable,
         security_groups=tuple(map(intern, split_addresses(annotation("security_groups", provider)))),
+        has_default_route=provider != DEFAULT_PROVIDER and _has_default_route(pod, provider),
     )
+
+
+def _has_default_route(pod: Pod, provider: str) -> bool:
+    """Return whether an annotation of Kube-OVN or of Multus puts the default route on an attachment."""
+    if pod.ovn_annotation("default_route", provider) == "true":
+        return True
+    networks = parse_attachments(pod, NETWORK_ANNOTATIONS[1], having="default-route") or ()
+    return any(provider.startswith(f"{network.name}.{network.namespace}.") for network in networks)
 
 
 def _nic_outside_ovn(pod: Pod, common: Endpoint) -> Endpoint:

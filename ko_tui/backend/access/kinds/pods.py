@@ -11,7 +11,13 @@ from ko_tui.i18n import N_
 
 DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"
 NETWORK_ANNOTATIONS = (DEFAULT_NETWORK_ANNOTATION, "k8s.v1.cni.cncf.io/networks")
+CLUSTER_DNS = "cluster"
+NODE_DNS = "node"
 _NO_RESTART = N_("A new pod with this annotation gets no network.")
+
+
+class DnsConfig(Part, frozen=True):
+    nameservers: tuple[str, ...] = ()
 
 
 class PodSpec(Part, frozen=True):
@@ -19,6 +25,14 @@ class PodSpec(Part, frozen=True):
     host_network: bool = False
     runtime_class_name: str = ""
     dns_policy: str = ""
+    dns_config: DnsConfig = DnsConfig()
+
+    @property
+    def resolver(self) -> str:
+        """The first name server: CLUSTER_DNS, NODE_DNS or an address. It is "" in older snapshots."""
+        if self.dns_policy == "None":
+            return next(iter(self.dns_config.nameservers), NODE_DNS)
+        return NODE_DNS if self.dns_policy == "Default" else self.dns_policy and CLUSTER_DNS
 
 
 class PodStatus(Part, frozen=True):
