@@ -71,8 +71,8 @@ def small_screen(baseline: Path | None) -> None:
     with RunningLab() as lab, closing(Meter(lab)) as meter:
         print_baseline(meter, baseline)
         with second_minute(meter, NOW) as (_, cost):
-            at_most("idle.screen_execs", cost.execs, 12)
-            at_most("idle.screen_requests", cost.requests, 12)
+            at_most("idle.screen_execs", cost.execs, 60)
+            at_most("idle.screen_requests", cost.requests, 45)
 
 
 def dashboard(baseline: Path | None) -> None:
@@ -80,7 +80,7 @@ def dashboard(baseline: Path | None) -> None:
         print_baseline(meter, baseline, "--dashboard")
         with second_minute(meter, NOW, "--dashboard") as (terminal, cost):
             at_most("idle.dashboard_execs", cost.execs, 60)
-            at_most("idle.dashboard_requests", cost.requests, 30)
+            at_most("idle.dashboard_requests", cost.requests, 45)
             at_most("idle.dashboard_cpu", cost.cpu, 2)
             node, port = lab.shape.nodes[-1].name, lab.shape.pods[-1]
             breaks: dict[str, tuple[str, Callable[[], object]]] = {

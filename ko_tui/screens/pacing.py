@@ -1,7 +1,7 @@
 """When a screen may refresh by itself.
 
-An idle screen on a small cluster makes at most 12 execs and 12 other requests a minute, and on a large one 60 and 30.
-Screens whose every refresh costs an exec or a request keep to that with ``ContentScreen.idle_interval``.
+An idle screen makes at most 60 execs a minute; ``status/schedule.py`` has the rates of those that check the nodes.
+Screens whose every refresh costs an exec or a request make at most 12, with ``ContentScreen.idle_interval``.
 """
 
 from __future__ import annotations

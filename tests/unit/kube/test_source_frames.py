@@ -135,3 +135,12 @@ def test_answers_where_the_stream_was_to_begin() -> None:
     assert isinstance(page, PodUnreachableError)
     bad = handshake_error(400, status(message="container x is not valid for pod y"), "e")
     assert isinstance(bad, ContainerNotFoundError)
+
+
+def test_a_stopped_kubelet_is_named_without_the_url() -> None:
+    message = (
+        'Internal error occurred: error sending request: Post "https://172.18.0.13:10250/exec/a/b/c?command=timeout": '
+        "dial tcp 172.18.0.13:10250: connect: connection refused"
+    )
+    with pytest.raises(PodUnreachableError, match="kubelet: dial tcp"):
+        exit_code(status(status="Failure", message=message, reason="InternalError"))

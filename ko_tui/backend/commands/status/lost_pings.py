@@ -3,21 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import closing
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.model.current import using_model
+from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.findings import unread_finding
-from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.pinger import PingerProblem
+from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_words
-from ko_tui.backend.paths.trace.whole import trace_request, with_return_path
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.verdict import Verdict
@@ -42,19 +40,25 @@ def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: C
     connection = losses[first.key, first.object].connection
     traces: dict[Sequence[str], Finding] = cluster.cache.get(_KEY, dict, max_age=EXAMINED_SECONDS).value
     if connection not in traces:
-        traces[connection] = _trace(cluster, connection)
+        outcome = run_check(_trace, cluster, connection)
+        if isinstance(outcome, Crash):
+            return [*findings, outcome]
+        traces[connection] = outcome
     return [_with_trace(item, traces[connection]) if item is first else item for item in findings]
 
 
 def _trace(cluster: Cluster, connection: Sequence[str]) -> Finding:
     """Return the verdict on a connection, apart from the pingers. Raises only when cancelled."""
-    with closing(Model(cluster, is_narrow=True)) as model, using_model(model):
-        model.uses_pingers = False
-        try:
-            result = trace_request(cluster, parse_words(connection), cancel=current_cancel())
-            return with_return_path(cluster, result).diagnosis.findings[-1]
-        except KoError as error:
-            return unread_finding(UnreadError.of(error, N_("The path")))
+    from ko_tui.backend.paths.connection.verdict import trace_without_pingers  # loads many parsers
+
+    try:
+        result = trace_without_pingers(
+            cluster, prepare_trace(cluster, parse_words(connection), current_cancel())
+        )
+    except KoError as error:
+        return unread_finding(UnreadError.of(error, N_("The path")))
+    reply = result.return_path
+    return (reply.result if reply and reply.why else result).diagnosis.deciding
 
 
 def _with_trace(loss: Finding, verdict: Finding) -> Finding:
@@ -64,6 +68,6 @@ def _with_trace(loss: Finding, verdict: Finding) -> Finding:
     elif verdict.verdict in (Verdict.UNKNOWN, None):
         seen = tr("No cause was found. {text}", text=verdict.title)
     else:
-        seen = tr("No cause was found on this path. Check the target, and the network between the nodes.")
+        seen = tr("No cause was found. Check the target and the physical network.")
     evidence = join(" ", filter(None, (seen, loss.evidence)))
     return replace(loss, evidence=evidence, facts={**loss.facts, "traced": verdict.key})

@@ -10,20 +10,25 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.modes import STRICT
-from ko_tui.backend.model.current import current_model
+from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.model.current import current_model, using_model
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.ports import known_receiver
 from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.network.nodes.pinger import PingerProblem
 from ko_tui.backend.paths.connection.hosts import prefetch_stacks
 from ko_tui.backend.paths.connection.switches import check_switches
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
 from ko_tui.backend.paths.diagnosis.install_rules import PROXY_NOTE
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, KERNEL_ROUTES, SERVICE_SUMMARY, NextStep
+from ko_tui.backend.paths.diagnosis.subject_rules import check_path
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.service import endpoints_headline
+from ko_tui.backend.paths.trace.whole import trace_whole_path, with_return_path
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import PathStep
 from ko_tui.ovn.packet import BROADCAST, DEFAULT_TTL, IP_PROTOCOLS, TCP_SYN
@@ -50,6 +55,10 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return a trace with the steps outside of OVN, and with their verdict."""
     if result.continued or result.cluster or not can_read_path(cluster, result.plan):
         return result
+    if result.works is None and _passes_failing_pinger(result):
+        examined = trace_without_pingers(cluster, result.plan)
+        if examined.works is False:
+            return examined
     predicted = replace(result, model=current_model(cluster))
     walks = _walk_endpoints(predicted)
     if not _failure_stands(predicted, walks[0]):
@@ -61,6 +70,20 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
     if shown.record.finding:
         return _with_summary(_with_loss(result, shown), walks)
     return _with_success(result, walks)
+
+
+def _passes_failing_pinger(result: TraceResult) -> bool:
+    return any(isinstance(item, PingerProblem) for item in check_path(result.traced, result.model).problems)
+
+
+def trace_without_pingers(cluster: Cluster, plan: TracePlan) -> TraceResult:
+    """Trace a whole connection to find why the pingers fail. Their failure would otherwise end it as unknown."""
+    model = Model(cluster, is_narrow=True)
+    model.uses_pingers = False
+    cancel = current_cancel()
+    with using_model(model):
+        result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
+        return with_whole_connection(cluster, with_return_path(cluster, result, cancel=cancel))
 
 
 def _walk_endpoints(predicted: TraceResult) -> list[Walk]:
