@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import VpcDns
 from ko_tui.backend.access.progress import step
@@ -37,7 +40,7 @@ from ko_tui.backend.paths.reach.intent import SWITCH_LB_RULE, is_blocked_by_poli
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.packet import Protocol
@@ -96,10 +99,14 @@ class _Targets:
         return _combined("gateway", checks)
 
     def dns(self) -> TargetCheck:
-        """Trace to the cluster's DNS from the default VPC. Another VPC has DNS only through a VpcDns."""
+        """Trace to the DNS that each pod uses: that of the cluster in the default VPC, and a VpcDns in another."""
         checks = list(self._vpc_dns())
         if (service := _cluster_dns(self._tracer.endpoints.values())) is not None:
-            checks.insert(0, self._trace("dns", service, Protocol.UDP, 53, self._in_default_vpc))
+            clients = [pod for pod in self._in_default_vpc if pod.resolver in ("", CLUSTER_DNS, *service.ips)]
+            checks[:0] = (
+                self._trace("dns", service, Protocol.UDP, 53, clients),
+                _other_servers(self._in_default_vpc, service),
+            )
         return _combined("dns", checks)
 
     def api_server(self) -> TargetCheck:
@@ -128,7 +135,7 @@ class _Targets:
         for vpc, name in {server.spec.vpc: server.name for server in active_last}.items():
             clients = [pod for pod in pods if pod.vpc == vpc]
             if (service := services.get(f"{_VPC_DNS}{name}")) is not None:
-                yield self._trace("dns", service, Protocol.UDP, 53, clients)
+                yield from self._to_vpc_dns(name, service, clients)
                 continue
             why, advice = self._why_no_service(name)
             cause = ObjectRef("VpcDns", name)
@@ -136,6 +143,37 @@ class _Targets:
                 FailedPodConnection(pod.key, "dns", NO_VPC_DNS, why, cause, advice=advice) for pod in clients
             ]
             yield TargetCheck("dns", len(clients), failures=failures)
+
+    def _to_vpc_dns(self, name: str, service: Endpoint, pods: Sequence[Endpoint]) -> Iterator[TargetCheck]:
+        """Yield the checks for the pods of a VPC. They use its VpcDns only if they have that address as name server."""
+        usual = _cluster_dns(self._tracer.endpoints.values())
+        has_own_address = usual is not None and set(usual.ips).isdisjoint(service.ips)
+        unset = [pod for pod in pods if has_own_address and pod.resolver in ("", CLUSTER_DNS)]
+        resolvers = service.ips if has_own_address else ("", CLUSTER_DNS, *service.ips)
+        yield self._trace(
+            "dns", service, Protocol.UDP, 53, [pod for pod in pods if pod.resolver in resolvers]
+        )
+        yield _other_servers(pods, service)
+        if usual is None or not unset:
+            return
+        check = self._trace(
+            "dns", usual, Protocol.UDP, 53, [pod for pod in unset if pod.resolver and not pod.attached]
+        )
+        why = tr("It uses the cluster's DNS at {address}, which its VPC cannot reach.", address=usual.ips[0])
+        advice = tr(
+            "To use VpcDns {name}, a pod needs dnsPolicy: None, and {address} in dnsConfig.nameservers.",
+            name=name,
+            address=service.ips[0],
+        )
+        yield replace(
+            check,
+            failures=[
+                replace(failure, why=why, advice=advice, cause=None, is_intended=False)
+                for failure in check.failures
+            ],
+        )
+        unsaved = join(" ", (tr("The snapshot does not have its dnsPolicy."), advice))
+        yield _unknown_dns([pod for pod in unset if not pod.resolver], unsaved)
 
     def _why_no_service(self, name: str) -> tuple[str, str]:
         """Return why a VpcDns has no Service, and what to do."""
@@ -246,6 +284,16 @@ def target_services(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
         for end in endpoints
         if end.kind == "service" and (end is dns or end.key == _API_SERVICE or end.name.startswith(_VPC_DNS))
     ]
+
+
+def _other_servers(pods: Sequence[Endpoint], service: Endpoint) -> TargetCheck:
+    """Return the check for the pods whose dnsConfig names another server than a Service."""
+    others = [pod for pod in pods if pod.resolver not in ("", CLUSTER_DNS, NODE_DNS, *service.ips)]
+    return _unknown_dns(others, tr("Its dnsConfig names another server."))
+
+
+def _unknown_dns(pods: Sequence[Endpoint], why: str) -> TargetCheck:
+    return TargetCheck("dns", len(pods), len(pods), unknown_pods=[pod.key for pod in pods], why_unknown=why)
 
 
 def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
