@@ -203,6 +203,15 @@ def bridge_nics(cluster: Cluster, node: str, name: str) -> Sequence[str]:
     return [nic for nic in require_success(run).stdout.split() if not nic.startswith("patch-")]
 
 
+@node_fact
+def is_plain_switch(cluster: Cluster, node: str, name: str) -> bool:
+    """Return whether a bridge has only its default flow."""
+    run = cluster.run(
+        cluster.ovs(node), ("ovs-ofctl", "--timeout=5", "--no-stats", "dump-flows", name), timeout=TIMEOUT
+    )
+    return require_success(run).stdout.strip() == "priority=0 actions=NORMAL"
+
+
 def device_to(model: Model, node: str, address: str) -> str:
     """Return the device through which a node sends to an address; "" without a route.
 

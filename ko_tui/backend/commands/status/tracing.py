@@ -200,7 +200,8 @@ class _Targets:
             destination
         ):  # the remaining endpoints decide about an outage
             return self._trace(target, destination, protocol, port, pods)
-        results = [result for result in results if result.key not in _NOT_MEANT_TO_ARRIVE]
+        if target != "dns":  # it is traced only from the pods that use it
+            results = [result for result in results if result.key not in _NOT_MEANT_TO_ARRIVE]
         verdicts = [(result, self._verdict(target, destination, result)) for result in results]
         failures = [
             self._failure(target, request, destination, result)

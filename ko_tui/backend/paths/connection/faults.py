@@ -215,3 +215,10 @@ WRONG_REPLY = Fault(
     N_("{place} gets it from {source}, but the client expects it from {expected}."),
     N_("Check that the request and the reply pass the same NAT."),
 )
+TUNNEL_BRIDGE = Fault(
+    "tunnel_bridge",
+    "openflow",
+    N_("{bridge} drops the tunnel's packets"),
+    N_("Bridge {bridge} of {place} drops the tunnel's packets. {why}"),
+    N_("List its flows: kubectl ko ofctl {node} dump-flows {bridge}"),
+)

@@ -17,6 +17,8 @@ from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.packet import is_address, split_port
 
+_USUAL_CHAINS = ("KUBE-", "OVN-", "CNI-")
+
 
 class Firewall(Struct, frozen=True):
     """The rules of the pod or node ``place``. The methods raise PathEnds and UnreadError."""
@@ -51,6 +53,10 @@ class Firewall(Struct, frozen=True):
 
     def _apply(self, rule: NatRule, packet: KernelPacket, own_address: str) -> KernelPacket:
         to = "".join(rule.to)
+        if not rule.chain.startswith(_USUAL_CHAINS):
+            self.record.detour = tr(
+                "iptables in {place} translates it: {rule}", place=self.place, rule=rule.text
+            )
         if rule.target == "DNAT":
             return self._redirect(packet, to, "DNAT")
         if rule.target == "REDIRECT":

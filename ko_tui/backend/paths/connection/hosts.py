@@ -71,14 +71,7 @@ class Host(NamedTuple):
         if self.kernel is None:
             raise PathEnds
         with reading("route", self.name):
-            stack = self.kernel.stack
-            back = stack.route(KernelPacket(address, packet.source, packet.protocol, 0))
-            own = (
-                link.name
-                for link in stack.links()
-                if address in link.addresses and link.uses_arp and link.mac
-            )
-            return self.kernel.receive(packet, next(own, back.device))
+            return self.kernel.receive_from_network(packet, address)
 
     def link_of(self, nic: Endpoint) -> Link | None:
         """Return the device of a NIC."""

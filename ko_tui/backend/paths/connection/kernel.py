@@ -76,6 +76,16 @@ class Kernel:
         packet = self._firewall.filter("FORWARD", replace(packet, interface=route.device), "mangle", "filter")
         return self._leave(received, packet, route)
 
+    def receive_from_network(self, packet: KernelPacket, address: str) -> Routed:
+        """Like :meth:`receive`, on the Ethernet device with an address, or else on the one towards the sender."""
+        back = self.stack.route(KernelPacket(address, packet.source, packet.protocol, 0))
+        own = (
+            link.name
+            for link in self.stack.links()
+            if address in link.addresses and link.uses_arp and link.mac
+        )
+        return self.receive(packet, next(own, back.device))
+
     def _deliver(self, received: KernelPacket, packet: KernelPacket, route: Route) -> Routed:
         packet = self._firewall.filter("INPUT", packet, "mangle", "filter")
         balanced = self._balance(packet)

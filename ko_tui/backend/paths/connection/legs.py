@@ -11,7 +11,7 @@ from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.hosts import Host
 from ko_tui.backend.paths.connection.kernel import Routed
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
-from ko_tui.backend.paths.diagnosis.model import KERNEL_ROUTES, LOST_REPLY
+from ko_tui.backend.paths.diagnosis.model import KERNEL_ROUTES, LOST_REPLY, PATH_UNREAD
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.connection_check import went_to
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
@@ -50,6 +50,12 @@ class Legs:
         finding = leg.packet_diagnosis.of_packet
         is_guess = finding.key in KERNEL_ROUTES and leg.flows.arrives
         if finding.verdict in (Verdict.DELIVERED, Verdict.LEFT) or is_guess:
+            self.passed.append(leg)
+            return leg
+        if finding.verdict is Verdict.UNKNOWN and leg.flows.arrives and finding.key != PATH_UNREAD:
+            self._record.finding = (
+                self._record.finding or finding
+            )  # the rest of the path may show a certain loss
             self.passed.append(leg)
             return leg
         if finding.verdict is Verdict.REPLIED:

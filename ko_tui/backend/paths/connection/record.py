@@ -14,7 +14,7 @@ from ko_tui.backend.model.pods import is_out_of_reach
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import PathPart, PathStep, StepKind
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.verdict import Verdict
@@ -43,13 +43,16 @@ class PathRecord:
         self.endpoint = endpoint
         self.endpoints: Sequence[str] = ()
         self.finding: Finding | None = None
+        self.detour = ""  # a sentence on an unusual translation, which may explain a later loss
         self.is_reply = False
         self.has_ended_early = False
 
     @property
     def is_whole(self) -> bool:
         """Whether each part was read, and the reply reaches the client's socket."""
-        return not self.has_ended_early and all(step.kind != "unread" for step in self.steps)
+        return not (self.has_ended_early or self.finding) and all(
+            step.kind != "unread" for step in self.steps
+        )
 
     def add(self, part: PathPart, place: str, text: str, kind: StepKind = "plain") -> None:
         """Add a step once. Of the reply, only the unusual ones count."""
@@ -73,7 +76,8 @@ class PathRecord:
         later = [] if is_first_loss else self.steps[index:]
         self.steps = list(dict.fromkeys((*self.steps[:index], *other.steps, *later)))
         self.has_ended_early |= other.has_ended_early
-        self.finding = loss if is_first_loss else self.finding or loss
+        if loss and (is_first_loss or self.finding is None or self.finding.verdict is Verdict.UNKNOWN):
+            self.finding = loss
 
     @contextmanager
     def until_end(self) -> Iterator[None]:
@@ -86,6 +90,8 @@ class PathRecord:
                 self.steps.append(end.step)
             if end.finding and not (self.finding and self.finding.verdict is Verdict.DROPPED):
                 self.finding = _of_reply(end.finding) if self.is_reply else end.finding
+                if self.detour:
+                    self.finding = replace(self.finding, title=join(" ", (self.finding.title, self.detour)))
 
 
 def _of_reply(finding: Finding) -> Finding:

@@ -7,6 +7,7 @@ from functools import partial
 from itertools import pairwise
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.nodes import bridge
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.stack import Stack
@@ -18,6 +19,7 @@ from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
+from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.explain.model import PathStep
@@ -107,12 +109,18 @@ def _check_end(leg: TraceResult, trace: DatapathTrace) -> None:
         why = next(iter(trace.notes), tr("it depends on conntrack or on a hash"))
         raise PathEnds(PathStep("openflow", place, tr("not read: {why}", why=why), "unread"))
     ends = tr("the packet is changed to {fields}", fields=changes) if changes else last.end_text
+    raise PathEnds.by("openflow", place, ends, _difference(trace, ends))
+
+
+def _difference(trace: DatapathTrace, ends: str) -> Finding:
+    """Return the verdict on a packet that ends elsewhere than its logical trace, with the flow that decides."""
+    last = trace.passes[-1]
     title = tr("Node {node} does not follow the logical flows: {ends}.", node=last.node, ends=ends)
-    details = [finding.evidence for finding in trace.findings[:1]] or trace.notes[:1]
+    detail = trace.notes[:1] if last.end == "tunnel" else [describe_culprit(last.lookups)]
+    detail = list(filter(None, detail)) or [finding.evidence for finding in trace.findings[-1:]]
     advice = next((finding.next_step for finding in trace.findings), tr("List the lookups with --ovs."))
     verdict = Verdict.UNKNOWN if last.end == "tunnel" else Verdict.DROPPED
-    finding = verdict_finding(NODE_DIFFERS, verdict, join(" ", (title, *details)), advice, node=last.node)
-    raise PathEnds.by("openflow", place, ends, finding)
+    return verdict_finding(NODE_DIFFERS, verdict, join(" ", (title, *detail)), advice, node=last.node)
 
 
 def _is_certain(leg: TraceResult, trace: DatapathTrace) -> bool:

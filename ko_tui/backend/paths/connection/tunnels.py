@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import bridge, in_userspace
+from ko_tui.backend.model.nodes import TIMEOUT, bridge, bridge_nics, in_userspace, is_plain_switch
 from ko_tui.backend.model.stack import Stack
 from ko_tui.backend.model.state.switch_ports import switch_ports
 from ko_tui.backend.paths.connection import faults
-from ko_tui.backend.paths.connection.hosts import Host
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathRecord
+from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, read_lookups
 from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.sent_packets import OuterHeader
-from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, Packet, Protocol
 from ko_tui.ovn.verdict import Verdict
 
+_ANY_MAC = "0a:00:00:00:00:01"
 _PORTS = {"geneve": ("udp", 6081), "vxlan": ("udp", 4789), "stt": ("tcp", 7471)}
 
 
@@ -35,8 +38,38 @@ def pass_tunnel(model: Model, header: OuterHeader, sender: str, receiver: str, r
                 near.place, address=header.dst, route=routed.route.description, family=packet.family
             )
         check_neighbour(near, routed, far)
-    if not in_userspace(model, receiver):
-        Host(far.place, (), far).receive_from_network(packet, header.dst)
+    if in_userspace(model, receiver):
+        _pass_bridge(far, packet)
+    else:
+        far.receive_from_network(packet, header.dst)
+
+
+def _pass_bridge(kernel: Kernel, packet: KernelPacket) -> None:
+    """Pass the outer packet through the bridge that has the tunnel address of a node in userspace."""
+    stack = kernel.stack
+    link = next((link for link in stack.links() if packet.destination in link.addresses), None)
+    if link is None or is_plain_switch(stack.model, stack.node, link.name):
+        return
+    cluster = stack.model.cluster
+    frame = Packet(
+        "",
+        "",
+        _ANY_MAC,
+        link.mac,
+        Protocol(packet.protocol),
+        packet.source,
+        packet.destination,
+        packet.source_port,
+        packet.port,
+    )
+    nics = bridge_nics(stack.model, stack.node, link.name)
+    ports = [port.number for port in switch_ports(cluster, stack.node).elsewhere if port.name in nics]
+    argv = ("ovs-appctl", "--timeout=5", "ofproto/trace", link.name, frame.openflow(min(ports, default=1)))
+    output = require_success(cluster.run(cluster.ovs(stack.node), argv, timeout=TIMEOUT)).stdout
+    if "tnl_pop" not in output:
+        raise faults.TUNNEL_BRIDGE.at(
+            kernel.place, node=stack.node, bridge=link.name, why=describe_culprit(read_lookups(parse(output)))
+        )
 
 
 def check_neighbour(kernel: Kernel, routed: Routed, peer: Kernel | None) -> None:

@@ -13,6 +13,7 @@ from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.current import current_model, using_model
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.ports import known_receiver
@@ -61,7 +62,7 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
             return examined
     predicted = replace(result, model=current_model(cluster))
     walks = _walk_endpoints(predicted)
-    if not _failure_stands(predicted, walks[0]):
+    if predicted.works is None or not _failure_stands(predicted, walks[0]):
         check_switches(cluster, walks)
     shown = min(walks, key=_badness)
     if _failure_stands(predicted, shown):
@@ -157,7 +158,8 @@ def _with_loss(result: TraceResult, walk: Walk) -> TraceResult:
         return result
     facts = {**finding.facts, "is_before_ovn": walk.legs.last_request is None}
     step = with_cluster_options(NextStep(finding.key, finding.next_step), result.model)
-    kept = tuple(other for other in diagnosis.findings if other.key != SERVICE_SUMMARY)
+    earlier = (other for other in diagnosis.findings if other.key != SERVICE_SUMMARY)
+    kept = (replace(other, verdict=None) if is_of_problem(other) else other for other in earlier)
     diagnosis = replace(
         diagnosis,
         findings=(replace(finding, facts=facts), *kept),

@@ -116,6 +116,22 @@ def describe_drop(node_pass: NodePass) -> str:
     return tr("dropped in table {table}", table=last.rule.table)
 
 
+def describe_culprit(lookups: Sequence[TableLookup]) -> str:
+    """Return a sentence on the port setting, or the flow without a southbound row, that ends a pass; or ""."""
+    for lookup in reversed(lookups):
+        rule = lookup.rule
+        if any("OFPPC_NO_FWD" in line for line in rule.lines):
+            return tr("The port has the OpenFlow setting {setting}.", setting="no-forward")
+        if rule.table == 0 and lookup.uuid and not rule.lines:  # the actions of the flow were skipped
+            return tr("The port has the OpenFlow setting {setting}.", setting="no-receive")
+        if rule.priority and not lookup.uuid and " ".join(rule.actions).startswith(("drop", "output")):
+            flow = (
+                f"table={rule.table},priority={rule.priority},{rule.match} actions={','.join(rule.actions)}"
+            )
+            return tr("This flow of {bridge} has no SB row: {flow}", bridge=lookup.bridge, flow=flow)
+    return ""
+
+
 def _describe_tunnels(tunnel_nodes: Mapping[str, str]) -> str:
     targets = [
         f"{address} ({node or tr('no node of this cluster')})" for address, node in tunnel_nodes.items()
