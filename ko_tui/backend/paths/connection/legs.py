@@ -14,6 +14,7 @@ from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
 from ko_tui.backend.paths.diagnosis.model import KERNEL_ROUTES, LOST_REPLY, PATH_UNREAD
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.connection_check import went_to
+from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import choose_mac
 from ko_tui.backend.paths.trace.plan import ECHO_REPLY, NEW_CONNECTION, UNKNOWN_MAC
@@ -46,6 +47,8 @@ class Legs:
             leg = run_trace(self._cluster, plan, connections=self._connections)
         else:
             leg = self.last_request = self._trace_request(plan)
+            if nic.lsp in leg.traced.outputs:  # ovn-trace does not show the SNAT of a hairpin
+                leg = simulate_verdict(self._cluster, replace(leg.plan, lb_dst=self._record.endpoint))
             self._remember(leg.connections or Tracker())
         finding = leg.packet_diagnosis.of_packet
         is_guess = finding.key in KERNEL_ROUTES and leg.flows.arrives
@@ -142,6 +145,8 @@ class Legs:
         predicted = self._predicted.plan.packet
         if (predicted.inport, predicted.ip_dst) == (plan.packet.inport, plan.packet.ip_dst):
             return predicted.eth_dst
+        if plan.source.kind == "address" and self.last_request:
+            return self.last_request.traced.last_packet.get("eth.src", predicted.eth_src)
         return choose_mac(self._cluster, plan.request, plan.source, plan.destination, plan.packet.ip_dst).mac
 
 

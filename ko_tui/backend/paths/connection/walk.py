@@ -17,8 +17,6 @@ from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
 from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import PathStep
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import split_port
 
@@ -38,6 +36,7 @@ class Walk:
         self.legs = Legs(predicted, self.record)
         self.steps_before = 0
         self.server = ""
+        self._exit: Host | None = None  # the node by which the request leaves the cluster
         self._request = _first_packet(predicted, self.record)
         self._hosts = Hosts(self._model, self._request, self.record)
 
@@ -48,7 +47,7 @@ class Walk:
             server, request = self._carry(*self._start(client))
             self._accept(server, request)
             self.record.is_reply = True
-            receiver, reply = self._carry(server, server.send(request.reply()))
+            receiver, reply = self._carry(*self._reply(server, request.reply()))
             if receiver is not client or reply.origin != self._request.target:
                 raise faults.WRONG_REPLY.at(receiver.name, source=reply.origin, expected=self._request.target)
         return self
@@ -64,6 +63,19 @@ class Walk:
         if not node.is_node:
             raise PathEnds
         return node, node.receive_from_network(request, request.destination)
+
+    def _reply(self, server: Host, reply: KernelPacket) -> tuple[Host, Routed]:
+        if self._exit is not None:
+            return self._exit, self._exit.receive_from_network(reply, reply.destination)
+        return server, server.send(reply)
+
+    def _outside(self, packet: KernelPacket, localnet: str = "", mac: str = "") -> tuple[Host, Routed]:
+        """Take a machine outside of the cluster to get a request, so that the way of its reply is read too."""
+        if packet.is_reply or self._plan.destination.kind != "address":
+            raise PathEnds
+        nic = Endpoint("address", packet.destination, ips=(packet.destination,), lsp=localnet, mac=mac)
+        host = self._hosts.of(nic)
+        return host, host.receive(packet, nic, mac)
 
     def _carry(self, host: Host, routed: Routed) -> tuple[Host, KernelPacket]:
         """Return the host that keeps a packet, and the packet there."""
@@ -91,8 +103,10 @@ class Walk:
             self.steps_before = len(self.record.steps)
         leg = self.legs.trace(host, nic, routed)
         ports = leg.traced.outputs
-        if len(ports) != 1 or leg.traced.goes_to_physical_network or leg.observed.gateway:
+        if len(ports) != 1 or leg.observed.gateway:
             raise PathEnds
+        if leg.traced.goes_to_physical_network:
+            return self._outside(delivered_packet(leg), ports[0], leg.traced.last_packet.get("eth.dst", ""))
         destination = leg.plan.destination
         is_known = destination.lsp == ports[0] and destination.kind != "node"
         receiver = destination if is_known else nic_of_port(self._model, ports[0])
@@ -112,16 +126,11 @@ class Walk:
                 return peer, peer.receive_from_network(routed.packet, address)
         check_exit(host.kernel, routed, self._plan.client)
         check_neighbour(host.kernel, routed, None)
-        raise PathEnds(
-            None
-            if routed.packet.is_reply
-            else PathStep(
-                "socket",
-                routed.packet.destination,
-                tr("not read: {why}", why=tr("outside the cluster")),
-                "unread",
-            )
-        )
+        outside = self._outside(routed.packet)
+        if not host.kernel.stack.is_local(routed.packet.source):  # the reply may return by another node
+            raise PathEnds
+        self._exit = host
+        return outside
 
     def _accept(self, server: Host, request: KernelPacket) -> None:
         self.server = server.name
