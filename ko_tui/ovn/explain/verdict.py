@@ -131,12 +131,13 @@ def _dropped_headline(outcome: Outcome, decided: Stage | None, port: str, reason
         )
     if decided is None:
         return tr("Dropped on {datapath}: {reason}.", datapath=datapath, reason=reason)
+    stage = decided.name or tr("table {table}", table=decided.table)  # a table without flows has no name
     if not datapath:
-        return tr("Dropped in {stage}: {reason}.", stage=decided.name, reason=reason)
+        return tr("Dropped in {stage}: {reason}.", stage=stage, reason=reason)
     if outcome.reason == "reject":
-        return tr("Rejected by an ACL on {datapath} in {stage}.", datapath=datapath, stage=decided.name)
+        return tr("Rejected by an ACL on {datapath} in {stage}.", datapath=datapath, stage=stage)
     return tr(
-        "Dropped on {datapath} in {stage}: {reason}.", datapath=datapath, stage=decided.name, reason=reason
+        "Dropped on {datapath} in {stage}: {reason}.", datapath=datapath, stage=stage, reason=reason
     )
 
 

@@ -38,6 +38,12 @@ class NoJoinAddress(Problem, frozen=True):
         return has_family and path.passes(self.port)
 
 
+class JoinDeviceDown(NoJoinAddress, frozen=True):
+    key = "node.ovn0_down"
+    title = N_("Interface ovn0 on node {node} is down")
+    many = N_("Interface ovn0 is down on {count} nodes")
+
+
 class NoBridgeMapping(Problem, frozen=True):
     key = "chassis.mapping"
     verdict = Verdict.DROPPED
@@ -98,7 +104,8 @@ def check_join_address(model: Model, node: NodeSubject) -> Iterator[Problem]:
     if state is None:
         return
     if missing := tuple(address for address in state.join_addresses if parse_address(address) not in devices):
-        yield NoJoinAddress(node, state.port, missing)
+        is_down = any(link.name == "ovn0" and not link.is_up for link in links(model, node.name))
+        yield (JoinDeviceDown if is_down else NoJoinAddress)(node, state.port, missing)
 
 
 @NodeSubject.check
