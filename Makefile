@@ -31,7 +31,7 @@ BY_RELEASE  := tests/lab/ovn_tools/test_invalid_values.py tests/release/test_fau
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 
-.PHONY: demo test test-integration test-lab test-release record record-cases lint format translations bench lab differential faults binary \
+.PHONY: demo test test-integration test-lab test-release test-cluster record record-cases lint format translations bench lab differential faults binary \
 	plugin docs pictures screenshots snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), and the demo has faults on purpose.
@@ -62,6 +62,11 @@ test-release: $(STAMP)
 	@$(if $(ARGS),,$(PYTEST) -n 3 -m slow $(LAB) $(INTEGRATION))
 	@$(if $(ARGS),,$(PYTEST) -n 2 -m slow $(QUICK))
 	@$(if $(ARGS),,./tests/with-ovn 25.03 $(PYTEST) -n 3 $(BY_RELEASE))
+
+## make test-cluster CONTEXT=NAME: compare verdicts with real connections on a cluster with Kube-OVN, in a temporary namespace
+test-cluster: $(STAMP)
+	$(if $(and $(CONTEXT),$(filter command line,$(origin CONTEXT))),,$(error Name the kubeconfig context: make test-cluster CONTEXT=NAME))
+	@KO_TUI_TEST_CONTEXT='$(CONTEXT)' $(BIN)/python -m pytest --tb=short $(call tests,tests/cluster)
 
 ## make record: update the recorded outputs of all commands and the pictures of all screens; then read git diff
 record: $(STAMP)

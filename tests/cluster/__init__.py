@@ -1,0 +1,1 @@
+"""Tests on any cluster with Kube-OVN: ``make test-cluster CONTEXT=NAME``."""

@@ -1,0 +1,19 @@
+apiVersion: v1
+kind: Pod
+metadata:
+  name: $name
+  labels: {pod: $name, role: $role}
+spec:
+  nodeName: $node
+  hostNetwork: $host_network
+  automountServiceAccountToken: false
+  terminationGracePeriodSeconds: 1
+  securityContext: {runAsUser: 65534, seccompProfile: {type: RuntimeDefault}}
+  containers:
+  - name: peer
+    image: $image
+    imagePullPolicy: IfNotPresent
+    command: $command
+    ports: $ports
+    env: [{name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
+    securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
