@@ -17,13 +17,16 @@ from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_pattern
 from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.access.source import PODS, ForbiddenError, PodRef, Resource, program_name
+from ko_tui.backend.access.source import PODS, Cancel, ForbiddenError, PodRef, Resource, program_name
+from ko_tui.backend.commands.capture.errors import CaptureFailed
+from ko_tui.backend.commands.capture.tcpdump import CaptureRequest, capture
 from ko_tui.backend.commands.diagnose.checks import diagnose
 from ko_tui.backend.commands.operations.env_check import env_check
 from ko_tui.backend.commands.operations.log_archive import collect_logs as collect_logs
 from ko_tui.backend.commands.operations.tuning import tuning_check
 from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import PolicyRefusal
@@ -81,6 +84,12 @@ def test_reading_works_and_stays_within_the_admission_policy(
     assert [w for w in ran if not any(e.search(SEPARATOR.join(w)) for e in lines)] == []
     forbidden = [r for r in running_lab.audit if r.user == "on-call" and r.code == 403]
     assert [(r.verb, r.path) for r in forbidden] == []
+
+
+def test_a_refused_capture_names_the_profile_that_allows_it(member: Cluster) -> None:
+    request = CaptureRequest((find_endpoint(member, "client", "default"),), seconds=1)
+    with pytest.raises(CaptureFailed, match=r"deploy/rbac-capture\.yaml"):
+        capture(member, request, cancel=Cancel(), on_seen=lambda _packet: None)
 
 
 def test_writing_is_refused_here_and_there(member: Cluster) -> None:

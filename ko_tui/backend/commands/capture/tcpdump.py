@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.long_running import LongCommand, describe_failure, long_command, run_long
 from ko_tui.backend.access.cluster.runner import kubectl_line
-from ko_tui.backend.access.source import Cancel, PodRef
+from ko_tui.backend.access.source import Cancel, ForbiddenError, PodRef
 from ko_tui.backend.commands.capture.decode import EndpointPacket, decode
 from ko_tui.backend.commands.capture.errors import CaptureFailed
 from ko_tui.backend.commands.capture.pcap import MAX_PACKET, CapturedPacket, NotPcap, PcapStream
@@ -203,7 +203,17 @@ def run_tcpdump(
         if stream.header:  # tcpdump writes the header once its filter is set
             on_packets(packets)
 
-    run = run_long(cluster, pod, command, cancel=cancel, on_stdout=on_stdout, on_lost=on_lost)
+    try:
+        run = run_long(cluster, pod, command, cancel=cancel, on_stdout=on_stdout, on_lost=on_lost)
+    except ForbiddenError as error:
+        if "'ko-tui-read-only'" not in error.what:  # the name of the admission policy in guard/rbac.py
+            raise
+        raise CaptureFailed(
+            tr(
+                "The read-only profile does not allow captures. Apply deploy/rbac-capture.yaml "
+                "(ko-tui rbac --capture), and move the user to its group."
+            )
+        ) from error
     if reason := describe_failure(run):
         raise CaptureFailed(reason)
     return sum(map(int, _DROPPED.findall(run.stderr))) if run else 0

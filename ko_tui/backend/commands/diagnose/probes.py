@@ -194,10 +194,7 @@ def _wait_for_servers(
     try:
         on_text(str(Waiter(cluster, READY_SECONDS, cancel, on_text).rollout(DAEMONSETS, daemonset)))
     except RolloutStuckError as error:
-        advice = tr(
-            "Check that the pods get an address in the subnet. See the events and log of kube-ovn-cni."
-        )
-        return [_server_check(Severity.WARNING, plan.argument, error.what, advice)]
+        return [_server_check(Severity.WARNING, plan.argument, error.what)]
     return []
 
 
@@ -213,7 +210,7 @@ def _add_servers(targets: ProbeTargets, plan: ProbePlan, pods: Sequence[Pod]) ->
     tried = 0
     for pod in pods:
         if not pod.is_ready or not pod.ips:
-            targets.checks.append(_server_check(Severity.WARNING, pod.node, tr("is not ready")))
+            targets.checks.append(_unready_server_check(pod, plan.namespace))
             continue
         tried += 1
         if tried > MAX_TARGET_NODES:
@@ -248,6 +245,17 @@ def _creation_check(severity: Severity, evidence: str, **facts: object) -> Findi
 
 def _server_check(severity: Severity, name: str, evidence: str, advice: str = "", **facts: object) -> Finding:
     return Finding(severity, "probe.server", tr("Test server"), evidence, "", advice, name, facts)
+
+
+def _unready_server_check(pod: Pod, namespace: str) -> Finding:
+    """Return the warning for a server that is not ready. Suspect the subnet only if its pod has no address."""
+    if pod.ips:
+        advice = tr("Check why: kubectl get events -n {namespace}", namespace=namespace)
+    else:
+        advice = tr(
+            "Check that the pods get an address in the subnet. See the events and log of kube-ovn-cni."
+        )
+    return _server_check(Severity.WARNING, pod.node, tr("is not ready"), advice)
 
 
 def _removal_checks(left: Sequence[str]) -> list[Finding]:

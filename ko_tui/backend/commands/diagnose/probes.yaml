@@ -20,6 +20,9 @@ spec:
       annotations: {ovn.kubernetes.io/logical_switch: $subnet}
     spec:
       serviceAccountName: $account
+      # The pinger exits unless it can read its own pod and create its log file.
+      automountServiceAccountToken: true
+      volumes: [{name: log, emptyDir: {}}]
       terminationGracePeriodSeconds: 1
       securityContext: {seccompProfile: {type: RuntimeDefault}}
       containers:
@@ -28,6 +31,7 @@ spec:
         imagePullPolicy: IfNotPresent
         command: [/kube-ovn/kube-ovn-pinger]
         args: $args
+        volumeMounts: [{name: log, mountPath: /var/log/kube-ovn}]
         env:
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
