@@ -133,7 +133,8 @@ class Schedule:
         rate = max(_SLOW_RATE, min(total, SMALL_CLUSTER**2 / max(total, 1)) * 60 / TURN_SECONDS)
         room = int((_MAX_RATE - rate) / _REFRESHES)
         if not self._shares_execs:
-            rate, room = _SLOW_RATE, 1
+            rate = _SLOW_RATE
+            room = 1
         oldest_first = sorted(nodes, key=lambda node: self._nodes.read_at.get(node, 0.0))
         repeated = [node for node in oldest_first if node in troubled][:room]
         return repeated + self._nodes.take({node: 1 for node in nodes if node not in repeated}, rate)

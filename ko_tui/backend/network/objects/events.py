@@ -9,6 +9,7 @@ from math import inf
 from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
@@ -99,8 +100,8 @@ def check_warning(model: Model, subject: WarnedObject) -> Iterator[Problem]:
 def _repeating(model: Model) -> Mapping[tuple[str, str], Event]:
     """Return the last warning that repeats, by the kind and the key of its object.
 
-    Events are not watched. Except for nodes, they are read again only while one repeats, and after an object was
-    added or edited.
+    Events are not watched. They are read again only while one repeats, and after an object was added or edited.
+    Those of nodes are also renewed by each status, when it chooses the nodes to query.
     """
     cache = model.cluster.cache
     fetch = partial(_list_warnings, model)
@@ -108,16 +109,21 @@ def _repeating(model: Model) -> Mapping[tuple[str, str], Event]:
     cached = cache.get(_repeating, fetch, max_age=REPEAT_SECONDS if _has_webhook(model) else inf)
     if cached.value or cached.taken_at < cache.renewed_at or _was_edited(model, cached.age + REREAD_SECONDS):
         cached = cache.get(_repeating, fetch, max_age=REREAD_SECONDS)
-    events = [*cached.value, *_recent(model, node_warnings(model.cluster))]
+    of_nodes = _recent(model, node_warnings(model.cluster, inf))
+    events = sorted((*cached.value, *of_nodes), key=lambda event: event.last_seen)
     return {(event.object_kind, event.object_key): event for event in events if event.count >= MIN_REPEATS}
 
 
-def node_warnings(cluster: Cluster) -> list[Event]:
+def node_warnings(cluster: Cluster, max_age: float = THIS_QUESTION) -> list[Event]:
     """Return the warnings about nodes, which are in the namespace default. Raises KoError."""
-    listing = cluster.source.list(
-        EVENTS, namespace="default", field_selector="type=Warning", cancel=current_cancel()
-    )
-    return [event for event in map(Event, listing.items) if event.object_kind == "Node"]
+
+    def fetch() -> list[Event]:
+        listing = cluster.source.list(
+            EVENTS, namespace="default", field_selector="type=Warning", cancel=current_cancel()
+        )
+        return [event for event in map(Event, listing.items) if event.object_kind == "Node"]
+
+    return cluster.cache.get(node_warnings, fetch, max_age=max_age).value
 
 
 def _list_warnings(model: Model) -> list[Event]:
