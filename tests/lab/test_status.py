@@ -333,9 +333,9 @@ def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.M
         monkeypatch.setattr("ko_tui.backend.network.nodes.daemons.STUCK_SECONDS", 0.0)
         cluster.nbctl("--wait=sb", "sync")
         health = health_when(broken, lambda h: "chassis.stuck" in keys(h))
-        stuck, tunnel = health.findings
-        assert "delete pod" in stuck.next_step
-        assert tunnel.facts["caused_by"] == stuck.key
+        paused, *consequences = health.findings
+        assert "debug/resume" in paused.next_step
+        assert [finding.facts["caused_by"] for finding in consequences] == ["chassis.paused"] * 2
     finally:
         on_node("ovn-appctl", "-t", "ovn-controller", "debug/resume")
     health_when(broken, lambda h: not keys(h))

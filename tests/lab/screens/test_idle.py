@@ -20,6 +20,7 @@ from tests.support.lab.running import RunningLab
 pytestmark = pytest.mark.lab
 EXECS_PER_MINUTE = 12
 REQUESTS_PER_MINUTE = 12
+CHECKING_NODES = (20, 40)  # the same for the screens that query the nodes in turn, and read their pingers
 QUIET = (
     "trace",
     "pipeline",
@@ -97,8 +98,10 @@ async def test_an_idle_screen_keeps_to_its_budget(
         *map(unquote_plus, sorted(execs + requests)),
         sep="\n",
     )
-    assert len(execs) <= 2 * EXECS_PER_MINUTE
-    assert len(requests) <= 2 * REQUESTS_PER_MINUTE
+    checks_nodes = mode in ("status", "pods") and not line
+    max_execs, max_requests = CHECKING_NODES if checks_nodes else (EXECS_PER_MINUTE, REQUESTS_PER_MINUTE)
+    assert len(execs) <= 2 * max_execs
+    assert len(requests) <= 2 * max_requests
 
 
 @pytest.mark.slow

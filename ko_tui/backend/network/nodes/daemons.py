@@ -137,7 +137,7 @@ class Paused(Problem, frozen=True):
     pod: str
 
     def explains(self, other: Problem) -> bool:
-        return isinstance(other, (Behind, NoFlows, Stuck)) or (other.delay > 0 and not other.is_central)
+        return isinstance(other, (Behind, NoFlows, Stuck)) or other.key == NoTunnel.key
 
 
 class Stuck(Problem, frozen=True):

@@ -10,10 +10,12 @@ the small lab. With 5,000 pods, each would install 130,000 flows: what a node an
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from tests.support.lab import central, topology
+from tests.support.lab.api.execution import Command
 from tests.support.lab.api.runtime import Runtime, Sandbox
 from tests.support.lab.api.store import Object, at
 from tests.support.lab.big import nodes, objects
@@ -119,6 +121,11 @@ class _BigRuntime(ClusterRuntime):
         if sandbox.host_network and sandbox.node not in _NODE_NAMES:
             return nodes.exec_prefix(self.lab, sandbox.node)
         return super().exec_prefix(sandbox, container)
+
+    def confine(self, sandbox: Sandbox, command: Command) -> Command:
+        """Hide that ovn-controller is paused: here it stands for a running one, which would cost too much CPU."""
+        argv = ["version" if word == "debug/status" else word for word in command.argv]
+        return super().confine(sandbox, replace(command, argv=argv))
 
     def _place(self, sandbox: Sandbox) -> Place:
         return super()._place(sandbox) if sandbox.node in _NODE_NAMES else self.lab.node_place(WORKER)
