@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from tests.lab.command_line import CommandLine
@@ -94,7 +96,8 @@ def test_advice_for_the_demo(usual_advice: set[str], cluster: ChangedCluster, tm
         if end.kind == "pod" and end.lsp and end.ips and end.namespace != session.namespace:
             advice += [finding.next_step for finding in Why(end.key).run(session).findings]
             advice += steps_of(cluster, f"default/server {end.key} tcp 80")
-            advice += steps_of(cluster, f"{end.key} 198.51.100.7 icmp")
+            with suppress(ProbeNotAllowedError):  # from an underlay
+                advice += steps_of(cluster, f"{end.key} 198.51.100.7 icmp")
     with CommandRunner(session, tmp_path) as runner:
         for words in runner.run_all(advice):
             print("Not run:", shlex.join(words))

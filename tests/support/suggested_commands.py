@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import re
 import shlex
 import subprocess
@@ -17,6 +18,7 @@ from unittest.mock import AsyncMock
 import msgspec
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.query import Live, Query, Result
 from ko_tui.backend.model.unread import read_or
@@ -80,7 +82,11 @@ class CommandRunner(ExitStack):
         name, rest, query = parse(words)
         if name in ("nbctl", "sbctl"):
             self._database_tool(name[:2], rest)
-        elif any(isinstance(need, Live) for need in query.needs()) or name.endswith("ctl"):
+        elif (
+            "--allow-write" in words
+            or any(isinstance(need, Live) for need in query.needs())
+            or name.endswith("ctl")
+        ):
             return False
         else:
             query.run(self._cluster)
@@ -115,6 +121,9 @@ class CommandRunner(ExitStack):
                         for item in items
                     ),
                 )
+        for pod in map(Pod, self._cluster.objects(Pod.resource)):
+            if any(status.get("restartCount") for status in pod.raw.status.get("containerStatuses", ())):
+                api.server.controllers.previous_logs[pod.name] = Path(os.devnull)
         return self.enter_context(api)
 
 

@@ -76,7 +76,9 @@ def add_bfd_session(
     """Add a gateway router's port with a BFD session."""
     chassis = ["uuid", cluster.south_row("Chassis", f"hostname={NODE}")["_uuid"]]
     mac = f"02:00:00:00:00:01 {networks}"
-    cluster.insert_south("Port_Binding", logical_port="gw-net", type="l3gateway", mac=mac, chassis=chassis)
+    router = cluster.south_row("Port_Binding", "logical_port=ovn-cluster-join")["datapath"]
+    port = {"logical_port": "gw-net", "datapath": ["uuid", router], "tunnel_key": 999}
+    cluster.insert_south("Port_Binding", **port, type="l3gateway", mac=mac, chassis=chassis)
     cluster.insert_south("BFD", logical_port="gw-net", dst_ip=hop, status=status, min_rx=1000, detect_mult=5)
     cluster.edit_output(NODE, "tp_dst=3784", lambda _: RECORDS[f"bfd-{flows}"])
 

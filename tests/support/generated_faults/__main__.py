@@ -11,7 +11,7 @@ from collections import Counter, deque
 from collections.abc import Iterator, Sequence
 
 from tests.support.generated_faults.network import ConnectedLab
-from tests.support.generated_faults.states import Result, State, generate, judge
+from tests.support.generated_faults.states import Result, State, generate, judge, require_health
 from tests.support.lab.places import LabFailed
 
 MAX_UNKNOWN, MIN_NAMED = 0.05, 0.9
@@ -43,16 +43,17 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def _results(states: Sequence[State]) -> Iterator[Result]:
-    """Judge each state. If the lab fails, repeat the state once in a new lab."""
+    """Judge each state. If the lab fails, start a new one, and repeat an unfinished state once."""
     pending, repeated = deque(states), set()
     while pending:
         with ConnectedLab() as lab:
             try:
                 while pending:
-                    yield judge(lab, pending[0])
-                    pending.popleft()
+                    state = pending[0]
+                    yield judge(lab, state)
+                    repeated.discard(pending.popleft().number)
+                    require_health(lab, state.connection)
             except LabFailed as error:
-                state = pending[0]
                 print(
                     f"{state.number} NEW LAB: {error}", *(each.text for each in state.changes), sep="\n    "
                 )

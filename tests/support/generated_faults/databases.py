@@ -109,7 +109,7 @@ def _routing(draw: Draw) -> Change:
         northbound(
             f"lr-policy-add {router} {priority} '{draw.ovn_match()}' {action}", "polic", str(priority)
         ),
-        northbound(f"lr-policy-del {router} {own}", "polic", f"{own}|missing"),
+        northbound(f"lr-policy-del {router} {own}", "polic", f"{own}|missing|no policy"),
         northbound(f"lr-nat-del {router} snat", "S?NAT"),
         northbound(f"clear Port_Group {group} ports", group),
     )
@@ -176,7 +176,9 @@ def _port_binding(draw: Draw) -> Change:
     row = draw.one({"tunnel_key": draw.number(500, 900)}, {"port_security": draw.mac()})
     action = draw.one({"op": "delete"}, {"op": "update", "row": row})
     operation = {**action, "table": "Port_Binding", "where": [["logical_port", "==", draw.pod.lsp]]}
-    return _southbound(operation, draw.pod_pattern, "port.binding|port.security|northd.*paused")
+    return _southbound(
+        operation, draw.pod_pattern, "port.binding|no logical port|port.security|northd.*paused"
+    )
 
 
 NORTHBOUND = (_acl, _acl, _switch_port, _switch_port, _router_port, _routing, _routing, _load_balancer)

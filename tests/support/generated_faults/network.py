@@ -51,8 +51,10 @@ def _prepare(lab: RunningLab) -> None:
     at(lab, f"wire: ip link set lo up; ip route replace 172.18.0.0/16 dev under src {REMOTE_HOST}")
     lab.patch("Service", WEB.name, WEB.namespace, _add_node_port)
     for node in NODES:
-        # With the userspace datapath, the kernel also gets a copy of each packet on eth0. rp_filter drops it.
+        # With the userspace datapath, the kernel also answers ARP requests on eth0. rp_filter stops that.
         at(lab, f"{node.name}: sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.eth0.rp_filter=1")
+    for node in NODES:
+        at(lab, f"{node.name}: ip neigh flush dev br-phys; ovs-appctl tnl/neigh/flush")
         at(lab, f"{node.name}: ip route add default via {ROUTER}; {nat_command()}")
     pods = (each.key for each in (*PLAIN_PODS, ROUTED_POD, *TENANTS))
     for place in (*pods, "wire", "gateway", *(node.name for node in NODES)):

@@ -116,18 +116,18 @@ def generate(seed: int, number: int) -> State:
 
 
 def judge(lab: RunningLab, state: State) -> Result:
-    """Apply a state, trace its connection, and undo it. Raises LabFailed unless the lab is healthy before and after."""
+    """Apply a state, trace its connection, and undo it. Raises LabFailed unless the lab is healthy before."""
     connection = state.connection
-    _require_health(lab, connection)
+    require_health(lab, connection)
     with _applied(lab, connection, state.changes) as changes:
         is_working, answer = _observe(lab, connection)
     named = [each for each in changes if each.is_named_in(answer.explanation)]
     is_named = not is_working and answer.status == 1 and _has_cause(lab, connection, named, changes)
-    _require_health(lab, connection)
     return Result(State(state.number, connection, changes), is_working, answer, is_named)
 
 
-def _require_health(lab: RunningLab, connection: Connection) -> None:
+def require_health(lab: RunningLab, connection: Connection) -> None:
+    """Raise LabFailed unless a connection behaves as it does in a new lab."""
     if (
         works(lab.cluster, connection, *(_PATIENT if connection.is_allowed else _SHORT))
         != connection.is_allowed
@@ -189,8 +189,8 @@ def _has_cause(
 
 def _trace(lab: RunningLab, connection: Connection) -> Answer:
     """Run the command in this process, with empty cache and state folders."""
+    folder = tempfile.mkdtemp(dir=lab.directory)
     with (
-        tempfile.TemporaryDirectory() as folder,
         mock.patch.dict(os.environ, XDG_STATE_HOME=folder, XDG_CACHE_HOME=folder),
         contextlib.redirect_stdout(io.StringIO()) as out,
         contextlib.redirect_stderr(io.StringIO()) as errors,

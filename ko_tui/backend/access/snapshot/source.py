@@ -267,7 +267,7 @@ class SnapshotSource:
                 advice = tr(
                     "A database file supports only row queries (nbctl or sbctl: list, find, get, show, "
                     "acl-list ...) and, if it is southbound, ports, pipelines and traces. For everything "
-                    "else, use ko-tui snapshot save."
+                    "else, use ko-tui snapshot save FILE."
                 )
             raise NotInSnapshotError(
                 tr("{name} does not contain {plural}.", name=self.path.name, plural=resource.plural), advice

@@ -303,7 +303,9 @@ def _no_counters_error(cluster: Cluster) -> NotInSnapshotError:
         )
     return NotInSnapshotError(
         tr("This snapshot has no OpenFlow flows, so no drop counters."),
-        tr("Save it again as a user who can run commands in the Open vSwitch pods: ko-tui snapshot save"),
+        tr(
+            "Save it again as a user who can run commands in the Open vSwitch pods: ko-tui snapshot save FILE"
+        ),
         title=tr("No drop counters"),
     )
 

@@ -160,7 +160,7 @@ def copy_database(
     if target.read(len(_STANDALONE_HEADER)) != _STANDALONE_HEADER:
         raise CopyFailedError(
             tr("The copy of {database} is the file of a cluster member.", database=SCHEMA[name]),
-            tr("Save the cluster with ko-tui snapshot save."),
+            tr("Save the cluster with ko-tui snapshot save FILE."),
             exit_code=2,
         )
     target.seek(0, os.SEEK_END)

@@ -104,7 +104,7 @@ def _saved_file(cluster: Cluster, database: DatabaseName, limit: float) -> LogFi
                 return LogFile(pod, size, bytes(packed))
     raise NoHistory(
         tr("{name} has no history.", name=cluster.info.label),
-        tr("ko-tui snapshot save includes it in new snapshots."),
+        tr("ko-tui snapshot save FILE includes it in new snapshots."),
     )
 
 

@@ -88,7 +88,7 @@ class SpeakerStopped(Problem, frozen=True):
     many = N_("The BGP speakers of {count} NAT gateways are not running")
     evidence = N_("container {container} is not ready")
     effect = N_("The EIPs of the gateway are not announced.")
-    advice = N_("kubectl logs -n {namespace} {name} -c {container} --previous may show why.")
+    advice = N_("kubectl logs -n {namespace} {name} -c {container} may show why.")
     container: str
 
 
