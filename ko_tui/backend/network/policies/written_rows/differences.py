@@ -22,7 +22,7 @@ _ADVICE = {
     ),
     "SecurityGroup": N_(
         "Reset the group's status and restart kube-ovn-controller, which then rewrites it: kubectl patch "
-        "security-group {owner_name} --subresource=status --type=merge -p 'status: "
+        "security-groups {owner_name} --subresource=status --type=merge -p 'status: "
         "{{ingressLastSyncSuccess: false, egressLastSyncSuccess: false}}' && kubectl rollout restart -n "
         "{namespace} deployment kube-ovn-controller"
     ),
