@@ -41,7 +41,7 @@ class Unavailable(ComponentProblem, frozen=True):
 
 class PodDown(Unavailable, frozen=True):
     evidence = N_("{updated} updated, {restarts} restarts; {pod}: {why}")
-    advice = N_("kubectl logs -n {namespace} {pod} may show why.")
+    advice = N_("kubectl logs -n {namespace} {pod} --previous may show why.")
 
 
 class NoDesiredPods(Unavailable, frozen=True):
