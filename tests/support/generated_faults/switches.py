@@ -70,7 +70,7 @@ def _foreign_flow(draw: Draw) -> Change:
     )
     table, priority = draw.one(0, 0, 65, draw.number(8, 50)), draw.number(200, 65000)
     match = f"table={table},priority={priority},{match}"
-    return _added_flow(draw.pod.node, "br-int", match, "drop", f"{priority}|table.{table}")
+    return _added_flow(draw.pod.node, "br-int", match, "drop", f"{priority}|table.{table}|did not create")
 
 
 def _lost_flows(draw: Draw) -> Change:

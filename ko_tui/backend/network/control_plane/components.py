@@ -44,6 +44,10 @@ class PodDown(Unavailable, frozen=True):
     advice = N_("kubectl logs -n {namespace} {pod} --previous may show why.")
 
 
+class PodDownWithoutRestart(PodDown, frozen=True):
+    advice = N_("kubectl describe pod -n {namespace} {pod} may show why.")
+
+
 class NoDesiredPods(Unavailable, frozen=True):
     title = N_("{name} is scaled to 0")
     evidence = N_("its {kind} has 0 desired pods")
@@ -96,7 +100,9 @@ def _variant(component: ComponentHealth) -> type[Unavailable]:
         return Absent
     if not component.wanted:
         return ScaledToZero if component.kind == "Deployment" else NoDesiredPods
-    return PodDown if component.down else Unavailable
+    if not component.down:
+        return Unavailable
+    return PodDown if component.restarts else PodDownWithoutRestart
 
 
 def _has_known_reason(model: Model, component: ComponentHealth) -> bool:

@@ -75,7 +75,8 @@ def _missing_route(trace: TracedPacket, model: Model) -> Finding | None:
                 "{field} of {kind} {name} is not used. Check its nextHopIP, routeTable and bfdId: {command}"
             )
             return _edit(advice, owner, f"spec.staticRoutes[{index}]")
-    if trace.destination.vpc == vpc.name and trace.destination.lsp:  # its subnet should be connected
+    is_connected = trace.destination.vpc == vpc.name and trace.destination.lsp
+    if is_connected or vpc.name == model.flags.cluster_router:  # Kube-OVN writes these routes itself
         return None
     return _edit(N_("Add a route to {field} of {kind} {name}: {command}"), owner, "spec.staticRoutes")
 
