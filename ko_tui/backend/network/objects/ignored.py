@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
+from contextlib import suppress
 
+from ko_tui.backend.access.cluster.pods import CONTROLLER
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.source import DEPLOYMENTS, NotFoundError
+from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.controller_flags import FEATURES, SET_FLAG, Feature
+from ko_tui.backend.model.state.controller_flags import FEATURES, SET_FLAG, UNKNOWN_FLAGS, Feature
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
 from ko_tui.i18n import N_
@@ -57,10 +61,19 @@ def _with_disabled_features(model: Model) -> Iterator[Outlier]:
             yield Outlier("", "", error.source)
 
 
+@fact("Deployment")
+def _require_controller(model: Model) -> None:
+    """Raise UnreadError if the flags are unknown because a read fails."""
+    with suppress(NotFoundError):
+        model.cluster.source.get(DEPLOYMENTS, model.cluster.namespace, CONTROLLER)
+
+
 @Outlier.check_kinds(*(KINDS[kind] for kind in _USERS))
 def check_features(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
     """Check that the flags are on that an object and its annotations need."""
     for feature, _ in _used_features(item):
+        if model.flags is UNKNOWN_FLAGS:
+            _require_controller(model)
         if feature.is_off(model.flags):
             problem = IgnoredAnnotation if feature.annotation else Ignored
             yield problem(subject, feature.flag, feature.annotation)
