@@ -55,6 +55,6 @@ def test_the_history_outlives_a_compaction(
             assert "This flow has existed since before" in line(lab, "trace", *PAIR).out
             assert line(lab, "when", *PAIR).out.startswith("Broken since before")
             longer = line(lab, "when", *PAIR, "--history", file).out
-            assert "acl-add" in longer and "Worked until" in longer
+            assert "acl-add" in longer and "Allowed by OVN until" in longer
         finally:
             lab.cluster.nbctl("--wait=sb", "acl-del", *RULE)

@@ -136,9 +136,7 @@ def _dropped_headline(outcome: Outcome, decided: Stage | None, port: str, reason
         return tr("Dropped in {stage}: {reason}.", stage=stage, reason=reason)
     if outcome.reason == "reject":
         return tr("Rejected by an ACL on {datapath} in {stage}.", datapath=datapath, stage=stage)
-    return tr(
-        "Dropped on {datapath} in {stage}: {reason}.", datapath=datapath, stage=stage, reason=reason
-    )
+    return tr("Dropped on {datapath} in {stage}: {reason}.", datapath=datapath, stage=stage, reason=reason)
 
 
 def _open_headline(outcome: Outcome) -> str:

@@ -52,7 +52,7 @@ def trace(terminal: Terminal) -> None:
     terminal.type("kube-dns")
     terminal.wait("svc/kube-system/kube-dns")
     terminal.keys("Enter")
-    terminal.wait("Delivered", "coredns-7d9c4")
+    terminal.wait("OVN allows it", "coredns-7d9c4")
 
 
 def main(directory: Path) -> None:
@@ -68,7 +68,9 @@ def main(directory: Path) -> None:
                 trace(terminal)
                 shot(terminal, directory / f"builder-{size}.svg", "ko-tui: a packet", width)
                 terminal.keys("Enter")
-                terminal.wait("Delivered: 2 of 2 endpoints", "Picks an endpoint", "stages", "now ·")
+                terminal.wait(
+                    "OVN allows it to reach 2 of 2 endpoints", "Picks an endpoint", "stages", "now ·"
+                )
                 shot(terminal, directory / f"trace-{size}.svg", "ko-tui: a trace, explained", width)
                 terminal.keys(":")
                 terminal.type("trace default/server prod/api-6b9f7 tcp 80")

@@ -25,7 +25,7 @@ async def test_the_other_cluster_follows_the_first(running: Running, tmp_path: P
     )
     async with running((160, 48), open_session=lambda: open_session(options)) as driven:
         trace = await driven.traced("client 10.17.0.12 tcp 80")
-        await driven.sees("In cluster az2-sb.db: Delivered to web.default", "Return path OK")
+        await driven.sees("In cluster az2-sb.db: OVN allows it to reach web.default", "Return path OK")
         trace.stages.set_filter("ts1")  # which unfolds it
         lines = [plain(trace.stages.line(index)) for index in range(trace.stages.line_count())]
         assert lines.index("├ switch ts1 egress") < lines.index("├ switch az2-sb.db: ts1 ingress")
@@ -35,6 +35,6 @@ async def test_the_other_cluster_follows_the_first(running: Running, tmp_path: P
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         await driven.sees("ls_out_apply_port_sec, closest first")
         await driven.press("escape", "b")
-        await driven.sees("In cluster az1-sb.db: Delivered to default/client")
+        await driven.sees("In cluster az1-sb.db: OVN allows it to reach default/client")
         await driven.press("r")
         await driven.sees("This trace began in cluster az2-sb.db")

@@ -28,7 +28,7 @@ async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running
         await driven.sees("partly", "Fails for 10.16.0.12:8080")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        await driven.sees("Delivered to default/web-0", "Reply is lost")
+        await driven.sees("OVN allows it to reach default/web-0", "Reply is lost")
 
 
 @drives("go.reach", "pods.who", "reach.object")
@@ -37,7 +37,7 @@ async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> 
         table = driven.app.screen.table
         table.move_to([end.key for end in table.shown()].index("prod/api-6b9f7"))
         await driven.press("W")
-        await driven.sees("2 of 20 can connect", "NetworkPolicy prod/np1: Ingress rule 1")
+        await driven.sees("OVN allows 2 of 20", "NetworkPolicy prod/np1: Ingress rule 1")
         await driven.sees("15 sources")
         await driven.press("enter")
         await driven.until(lambda: len(driven.app.screen.table.shown()) == 15, "each source of this reason")
@@ -66,7 +66,7 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
         await driven.press("right")
         await driven.sees("[8 yes, 1 no, 1 unknown]", "Static route", "default/web-0")
         await driven.press("left", "right", "enter")
-        await driven.sees("default -> svc/default/hairpin:80", "8 of 12 can connect")
+        await driven.sees("default -> svc/default/hairpin:80", "OVN allows 8 of 12")
         await driven.press("escape", "slash")
         await driven.type("vpc2")
         await driven.press("enter")

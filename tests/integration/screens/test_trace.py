@@ -46,7 +46,7 @@ async def test_the_commonest_trace_takes_less_than_ten_keys(running: Running) ->
         assert "udp" in driven.text() and "53" in driven.text()
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        assert "Delivered: 2 of 2 endpoints" in driven.text()
+        assert "OVN allows it to reach 2 of 2 endpoints" in driven.text()
         assert len(keys) < 10
         assert [m for m in driven.heard(TaskResult) if m.topic == "trace"]
 
@@ -160,7 +160,7 @@ async def test_a_part_of_a_name_that_fits_one_alone_is_that_one(running: Running
         screen.field("port").input.focus()
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "traced at once")
-        assert "Delivered: 2 of 2 endpoints" in driven.text()
+        assert "OVN allows it to reach 2 of 2 endpoints" in driven.text()
 
 
 async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running: Running) -> None:
@@ -467,7 +467,7 @@ async def test_a_result_does_not_come_between_what_is_typed(running: Running) ->
         await driven.press("a", "t", "u", "s", "enter")
         await driven.until(lambda: driven.app.current_mode == "status")
         await driven.press("3")
-        await driven.sees("Delivered: 2 of 2 endpoints")
+        await driven.sees("OVN allows it to reach 2 of 2 endpoints")
 
 
 @pytest.mark.slow
@@ -479,7 +479,7 @@ async def test_a_result_does_not_open_over_another_place(running: Running) -> No
         await driven.until(lambda: builder._held, "the answer to wait")
         assert driven.app.current_mode == "status"
         await driven.press("3")
-        await driven.sees("Delivered: 2 of 2 endpoints")
+        await driven.sees("OVN allows it to reach 2 of 2 endpoints")
 
 
 @pytest.mark.slow
@@ -496,18 +496,18 @@ async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) ->
 async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         first = await driven.traced("default/client default/server icmp")
-        await driven.sees("Delivered to default/server", "Return path OK.")
+        await driven.sees("OVN allows it to reach default/server", "Return path OK.")
         assert first.result.return_path is not None
         await driven.press("b")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
-        await driven.sees("Delivered to default/client", "reply")
+        await driven.sees("OVN allows it to reach default/client", "reply")
         assert [m.topic for m in driven.heard(TaskResult)].count("trace") == 1  # it was there already
 
 
 async def test_a_lost_reply_is_told_beside_the_verdict(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.traced("default/dhcp-pod default/web-0 icmp")
-        await driven.sees("Delivered to default/web-0", "Reply is lost", "203.0.113.1")
+        await driven.sees("OVN allows it to reach default/web-0", "Reply is lost", "203.0.113.1")
 
 
 @pytest.mark.slow
@@ -520,7 +520,7 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
         await driven.paste(" default/client default/server icmp")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "a result")
-        await driven.sees("Delivered to default/server")
+        await driven.sees("OVN allows it to reach default/server")
 
 
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:

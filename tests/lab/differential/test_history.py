@@ -109,7 +109,7 @@ def test_a_connection_that_takes_another_way_was_not_treated_alike() -> None:
     ) as session:
         text = when(session, "default/server svc/default/web tcp 80")
     assert (
-        text.startswith("Working since before")
+        text.startswith("Allowed by OVN since before")
         and "Service default/web" in text
         and "has not changed" not in text
     )

@@ -152,6 +152,12 @@ EXAMPLES = [
         _edit_links("100.64.0.4", "100.64.0.99"),
         f"default/server node//{NODE} tcp 22",
     ),
+    Example(
+        devices.JoinDeviceDown,
+        NODE,
+        _edit_links("ovn0: <BROADCAST,MULTICAST,PROMISC,UP,", "ovn0: <BROADCAST,"),
+        f"default/server node//{NODE} tcp 22",
+    ),
     Example(devices.NoBridgeMapping, NODE, _remove_mappings, _OUTSIDE, "default/dhcp-pod"),
     Example(devices.NicDown, NODE, _set_nic_down, _OUTSIDE),
     Example(tunnels.WrongTunnelAddress, NODE, _edit_links("172.18.0.4", "172.18.0.99"), *_TO_POD),

@@ -58,7 +58,7 @@ def delivered(destination: Endpoint = SERVER, to: str = SERVER.lsp, **fields: An
     )
     outcomes = [Outcome(Verdict.DELIVERED, "net", port=to, reason="output")]
     trace = Trace("", outcomes=outcomes, verdict=Verdict.DELIVERED)
-    flows = ExplainedTrace(trace, Verdict.DELIVERED, "Delivered.", outcomes=outcomes)
+    flows = ExplainedTrace(trace, Verdict.DELIVERED, "OVN allows it.", outcomes=outcomes)
     return TracedPacket(replace(packet, **fields), CLIENT, destination, flows, requested=destination.key)
 
 

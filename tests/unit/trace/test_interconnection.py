@@ -50,7 +50,7 @@ def test_the_verdict_is_that_of_the_whole_way(zones: Path, capsys: pytest.Captur
     there = ["--continue-in", f"{zones}/az2-sb.db"]
     assert main([*words, "80", *there]) == 0
     said = capsys.readouterr().out
-    assert "In cluster az2-sb.db: Delivered to web.default" in said
+    assert "In cluster az2-sb.db: OVN allows it to reach web.default" in said
     assert said.index("router ovn-cluster egress") < said.index("switch az2-sb.db: ts1 ingress")
     assert main([*words, "8080", *there, "--json"]) == 1
     made = json.loads(capsys.readouterr().out)
@@ -69,7 +69,7 @@ def test_the_reply_comes_back_from_there(zones: Path, capsys: pytest.CaptureFixt
     assert "Return path OK" in capsys.readouterr().out
     assert main([*words, "client", "10.17.0.12", "tcp", "80", "--reply"]) == 0
     said = capsys.readouterr().out
-    assert "In cluster az1-sb.db: Delivered to default/client" in said
+    assert "In cluster az1-sb.db: OVN allows it to reach default/client" in said
     assert said.index("az2-sb.db: ts1 egress") < said.index("switch ts1 ingress")
     assert said.index("on az2-worker") < said.index("tunnel to az1-worker")
     # Its source was translated: without conntrack nobody can tell.
@@ -81,7 +81,9 @@ def test_the_reply_comes_back_from_there(zones: Path, capsys: pytest.CaptureFixt
 def test_exports_tell_the_whole_way(zones: Path, form: str) -> None:
     session, result = traced(zones, "client 10.17.0.12 tcp 80")
     text = export(result, form, session.info, 0.0)
-    assert "In cluster az2-sb.db: Delivered" in text.replace("\\", "") and "az2-sb.db: ovn-default" in text
+    assert (
+        "In cluster az2-sb.db: OVN allows it" in text.replace("\\", "") and "az2-sb.db: ovn-default" in text
+    )
 
 
 @pytest.mark.parametrize(
