@@ -17,6 +17,7 @@ from ko_tui.cli.entry import main
 from tests.support.generated_faults import databases, kernels, objects, switches
 from tests.support.generated_faults.change import Change, Draw
 from tests.support.generated_faults.connections import Connection, random_connection, works
+from tests.support.lab.kernel.host import KernelLab
 from tests.support.lab.places import LabFailed
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
@@ -168,7 +169,7 @@ def _observe(lab: RunningLab, connection: Connection) -> tuple[bool, Answer]:
     """Return whether a connection works, and its trace. The real outcome is the same before and after the trace."""
     for timeouts in (_SHORT, _PATIENT):
         before = works(lab.cluster, connection, *timeouts)
-        answer = _trace(lab, connection)
+        answer = run_json(lab, "trace", *connection.words)
         if works(lab.cluster, connection, *(_PATIENT if answer.status == 0 else timeouts)) == before:
             return before, answer
     raise LabFailed("the connection works only at times")
@@ -187,15 +188,13 @@ def _has_cause(
     return bool(named) and (not others or works_with(others) or not works_with(named))
 
 
-def _trace(lab: RunningLab, connection: Connection) -> Answer:
-    """Run the command in this process, with empty cache and state folders."""
+def run_json(lab: RunningLab | KernelLab, *words: str) -> Answer:
+    """Run a command in this process, with empty cache and state folders."""
     folder = tempfile.mkdtemp(dir=lab.directory)
     with (
         mock.patch.dict(os.environ, XDG_STATE_HOME=folder, XDG_CACHE_HOME=folder),
         contextlib.redirect_stdout(io.StringIO()) as out,
         contextlib.redirect_stderr(io.StringIO()) as errors,
     ):
-        status = main(
-            ["--kubeconfig", str(lab.kubeconfig), "--lang", "en", "trace", *connection.words, "--json"]
-        )
+        status = main(["--kubeconfig", str(lab.kubeconfig), "--lang", "en", *words, "--json"])
     return Answer(status, {"headline": errors.getvalue().strip()} | json.loads(out.getvalue() or "{}"))
