@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Sequence
+from functools import partial
+from itertools import combinations
 from typing import Any
 
 from tests.support.faults.making import at
@@ -21,6 +23,7 @@ from tests.support.generated_faults.connections import (
     TENANTS,
     WEB,
 )
+from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import DEFAULT_VPC, EIP_TARGET, NODES, Listener, Service, pod
 
@@ -61,6 +64,8 @@ def _prepare(lab: RunningLab) -> None:
         lab.cluster.servers.add(Listener(place, "TCP", PORT))
         lab.cluster.servers.add(Listener(place, "UDP", PORT))
     lab.cluster.sync()
+    for sender, receiver in combinations(NODES, 2):
+        until(partial(lab.cluster.ping, sender.name, receiver.join4), "the tunnels")
 
 
 def _remove_source_route(lab: RunningLab) -> None:
