@@ -28,7 +28,7 @@ from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 
-# These say which network an object is or is in. A row that needs no other field is one that every such object has.
+# These state which network an object is or is in. A row that needs no other field is one that every such object has.
 _IDENTITY = frozenset({"vpc", "cidrBlock", "gateway", "provider", "vlan"})
 # An object of these kinds exists only for its rows, which the controller writes from its status.
 _RULE_KINDS = (*OVN_NAT_KINDS, "VpcEgressGateway")

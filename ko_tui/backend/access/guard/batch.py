@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 from ko_tui.backend.access.guard.tables import NETNS_OPTION, SMALL_READS
 
-MAX_COMMANDS = 24
+MAX_COMMANDS = 32
 _MAX_QUERY_BYTES = 7500  # keeps the URL below the 8 kB that proxies commonly accept
 NEXT = ";"  # the argument before each command; no word of a small read matches it
 

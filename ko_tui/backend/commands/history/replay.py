@@ -14,7 +14,7 @@ from ko_tui.backend.commands.history.past_state import cluster_with_databases
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.state.port_bindings import PortBinding
-from ko_tui.backend.paths.trace.address_resolution import filtered_resolutions
+from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import PhysicalMacError
@@ -123,9 +123,9 @@ def trace_on_state(
             uplink = _uplink(result)
             return_path = trace_return_path(past, result) if result.explained.arrives else None
             traces = [*result.parts, *_endpoint_traces(past, plan.request, result.explained.endpoints)]
-            for resolution in filtered_resolutions(result, return_path) if result.works else ():
+            for resolution in usual_resolutions(result, return_path):
                 traces.append(resolution.trace)
-                if loss := resolution.loss:
+                if result.works and (loss := resolution.loss):
                     result = result.with_verdict(loss)
         except KoError as error:
             # An error with a reason is a diagnosis, such as a port that did not exist yet.

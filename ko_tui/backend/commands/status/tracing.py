@@ -173,7 +173,11 @@ class _Targets:
             ],
         )
         unsaved = join(" ", (tr("The snapshot does not have its dnsPolicy."), advice))
-        yield _unknown_dns([pod for pod in unset if not pod.resolver], unsaved)
+        unsure = [pod for pod in unset if not pod.resolver]
+        failures = self._trace("dns", service, Protocol.UDP, 53, unsure).failures
+        failed = {failure.pod for failure in failures}
+        yield TargetCheck("dns", len(failures), failures=failures)
+        yield _unknown_dns([pod for pod in unsure if pod.key not in failed], unsaved)
 
     def _why_no_service(self, name: str) -> tuple[str, str]:
         """Return why a VpcDns has no Service, and what to do."""
@@ -200,8 +204,12 @@ class _Targets:
             destination
         ):  # the remaining endpoints decide about an outage
             return self._trace(target, destination, protocol, port, pods)
-        if target != "dns":  # it is traced only from the pods that use it
-            results = [result for result in results if result.key not in _NOT_MEANT_TO_ARRIVE]
+        results = [result for result in results if target == "dns" or result.key not in _NOT_MEANT_TO_ARRIVE]
+        return self._check(target, request, destination, results)
+
+    def _check(
+        self, target: Target, request: TraceRequest, destination: Endpoint, results: Sequence[Reach]
+    ) -> TargetCheck:
         verdicts = [(result, self._verdict(target, destination, result)) for result in results]
         failures = [
             self._failure(target, request, destination, result)

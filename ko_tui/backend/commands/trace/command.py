@@ -65,6 +65,10 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     if query.plan:
         return _plan_report(cluster, plan)
     note_ping(cluster, plan.request, plan.destination, frontend)
+    if is_round_trip and cluster.live and not query.ovn_only:
+        from ko_tui.backend.paths.connection.verdict import prefetch_connection  # loads while OVN is read
+
+        prefetch_connection(cluster, plan)
     try:
         result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
     except NoSenderPortError as error:

@@ -83,9 +83,7 @@ def proxied_service(
     if client.kind in ("attachment", "address") or "rpl" in "".join(packet.ct):
         return None
     number = packet.dst_port
-    node = None
-    if service.kind != "service" and number in _NODE_PORTS and (not service.lsp or service.kind == "node"):
-        node = read_or(None, node_with_address, cluster, packet.ip_dst)
+    node = _addressed_node(cluster, service, packet)
     if node:
         service, number = service_at_node_port(cluster, packet.protocol, number) or (service, number)
     if service.kind != "service":
@@ -110,6 +108,15 @@ def proxied_service(
     )
 
 
+def _addressed_node(cluster: Cluster, destination: Endpoint, packet: Packet) -> Endpoint | None:
+    """Return the node that a packet is for, if its port may be a NodePort."""
+    if packet.dst_port in _NODE_PORTS and (
+        destination.kind in ("node", "address") or destination.host_network
+    ):
+        return read_or(None, node_with_address, cluster, packet.ip_dst)
+    return None
+
+
 def service_at_node_port(cluster: Cluster, protocol: str, number: int) -> tuple[Endpoint, int] | None:
     """Return the Service with a NodePort, and its own port for it. Raises ClusterError."""
     for service in map(Service, cluster.objects(SERVICES)):
@@ -121,6 +128,8 @@ def service_at_node_port(cluster: Cluster, protocol: str, number: int) -> tuple[
 
 def proxy_class(cluster: Cluster, client: Endpoint, service: Endpoint) -> Hashable:
     """Return a value that is equal for clients whose connections a proxy treats alike. Raises ClusterError."""
+    if client.kind == "node" and service.kind == "service":
+        return client.key
     proxy = service_proxy(cluster) if service.kind == "service" else None
     if proxy is None:
         return None

@@ -140,6 +140,9 @@ FIREWALL = Fault(
     N_("Dropped by iptables in {place}: {rule}"),
     _LIST_RULES,
 )
+NO_LOCAL_ENDPOINT = FIREWALL._replace(
+    advice=N_("Connect to a node with an endpoint, or set externalTrafficPolicy of the Service to Cluster.")
+)
 FIREWALL_AT_RANDOM = Fault(
     "kernel.firewall",
     "firewall",

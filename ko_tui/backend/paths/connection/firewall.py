@@ -36,7 +36,9 @@ class Firewall(Struct, frozen=True):
 
     def translate(self, hook: str, packet: KernelPacket, own_address: str = "") -> KernelPacket:
         """Return a request after a built-in chain of the table nat. MASQUERADE and REDIRECT use ``own_address``."""
-        for table in self.stack.tables("nat") if packet.state == "NEW" else ():
+        if packet.state != "NEW":
+            return packet
+        for table in self.stack.tables("nat"):
             packet, rule = self._decide(table, hook, packet)
             if rule is not None:
                 return self._apply(rule, packet, own_address)
@@ -106,8 +108,12 @@ class Firewall(Struct, frozen=True):
         drops = [decision.rule for decision in decisions if decision.rule and decision.target in DROPS]
         if not drops:
             return
-        fault = faults.FIREWALL
         rule = drops[-1]
+        fault = (
+            faults.NO_LOCAL_ENDPOINT
+            if rule.chain == "KUBE-EXTERNAL-SERVICES" and rule.target == "DROP"
+            else faults.FIREWALL
+        )
         if len(drops) < len(decisions):
             fault = faults.FIREWALL_UNKNOWN if undecided else faults.FIREWALL_AT_RANDOM
             rule = next(iter(undecided), rule)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import node_reads
 from ko_tui.backend.model.pods import pod_netns, uses_host_kernel
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.stack import Stack
@@ -134,6 +136,13 @@ def stack_of(model: Model, nic: Endpoint, family: int) -> Stack | None:
 
 def prefetch_stacks(model: Model, nics: Iterable[Endpoint], family: int, protocol: str) -> None:
     """Read the stacks of some NICs and of their nodes, with shared execs."""
+    nics = [nic for nic in nics if nic.lsp]
+    model.read_ahead(
+        read
+        for nic in nics
+        for read in (*node_reads(model, nic.node), SlowRead(partial(uses_host_kernel, model, nic)))
+        if nic.namespace
+    )
     reads: list[SlowRead] = []
     for nic in nics:
         with suppress(UnreadError):

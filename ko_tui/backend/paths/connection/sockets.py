@@ -37,7 +37,8 @@ def accept(kernel: Kernel, packet: KernelPacket, destination: Endpoint) -> str:
             dict.fromkeys(f"{socket.address}%{socket.device}".rstrip("%") for socket in on_port)
         )
         raise faults.OTHER_ADDRESS.at(kernel.place, port=port, bound=bound, address=packet.destination)
-    nearest = sorted(listeners, key=lambda socket: (abs(socket.port - packet.port), socket.protocol))
+    reachable = (socket for socket in listeners if socket.accepts(packet.destination, packet.in_interface))
+    nearest = sorted(reachable, key=lambda socket: (abs(socket.port - packet.port), socket.protocol))
     others = list(dict.fromkeys(f"{socket.protocol.upper()} {socket.port}" for socket in nearest))
     named = ", ".join(others[:MAX_NAMED]) + (", …" if others[MAX_NAMED:] else "")
     fault = faults.WRONG_TARGET_PORT if destination.kind == "service" and others else faults.NO_LISTENER

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import pairwise
 
@@ -14,7 +14,7 @@ from ko_tui.backend.model.stack import Stack
 from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.legs import delivered_packet
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
-from ko_tui.backend.paths.connection.tunnels import pass_tunnel
+from ko_tui.backend.paths.connection.tunnels import pass_tunnel, read_tunnel_bridge
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
@@ -32,10 +32,10 @@ SECONDS = 5  # for one ofproto/trace
 def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
     """Add to the record of each walk what the nodes do with its packets. The traces on a node share their execs."""
     legs = [leg for walk in walks for leg in _traceable(walk)]
-    traces = cluster.runner.gather(
-        [partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0) for leg in legs]
-    )
-    remaining = iter(traces)
+    traces = [partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0) for leg in legs]
+    bridges = [partial(read_tunnel_bridge, leg.model, leg.plan.source.node) for leg in legs]
+    reads: list[Callable[[], DatapathTrace | None]] = [*traces, *bridges]
+    remaining = filter(None, cluster.runner.gather(reads))
     for walk in walks:
         _check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)])
 

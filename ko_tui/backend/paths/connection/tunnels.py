@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import TIMEOUT, bridge, bridge_nics, in_userspace, is_plain_switch
+from ko_tui.backend.model.nodes import TIMEOUT, bridge, bridge_nics, in_userspace, is_plain_switch, links
 from ko_tui.backend.model.stack import Stack
 from ko_tui.backend.model.state.switch_ports import switch_ports
 from ko_tui.backend.paths.connection import faults
@@ -44,6 +44,14 @@ def pass_tunnel(model: Model, header: OuterHeader, sender: str, receiver: str, r
         far.receive_from_network(packet, header.dst)
 
 
+def read_tunnel_bridge(model: Model, node: str) -> None:
+    """Read the flows of the bridge with the tunnel address, if the node has one."""
+    if in_userspace(model, node):
+        for link in links(model, node):
+            if set(link.addresses) & set(bridge(model, node).tunnel_addresses):
+                is_plain_switch(model, node, link.name)
+
+
 def _pass_bridge(kernel: Kernel, packet: KernelPacket) -> None:
     """Pass the outer packet through the bridge that has the tunnel address of a node in userspace."""
     stack = kernel.stack
@@ -76,12 +84,12 @@ def check_neighbour(kernel: Kernel, routed: Routed, peer: Kernel | None) -> None
     """Check the entry of a next hop on the physical network, which may be the node ``peer``."""
     hop = routed.next_hop
     entry = kernel.stack.neighbour(hop, routed.route.device)
-    links = peer.stack.links() if peer else ()
-    owner = next((link for link in links if hop in link.addresses), None)
+    devices = peer.stack.links() if peer else ()
+    owner = next((link for link in devices if hop in link.addresses), None)
     if entry.is_unreachable:  # the entry outlasts the failure
         fault = faults.SILENT_HOP._replace(verdict=Verdict.UNKNOWN)
         raise fault.at(kernel.place, address=hop, route=routed.route.description, family=routed.packet.family)
     if (
-        owner and entry.is_static and entry.mac not in {"", *(link.mac for link in links)}
+        owner and entry.is_static and entry.mac not in {"", *(link.mac for link in devices)}
     ):  # proxy ARP is common
         raise faults.WRONG_NEIGHBOUR.at(kernel.place, address=hop, mac=entry.mac, expected=owner.mac)

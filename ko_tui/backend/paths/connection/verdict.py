@@ -23,7 +23,7 @@ from ko_tui.backend.paths.connection.hosts import prefetch_stacks
 from ko_tui.backend.paths.connection.switches import check_switches
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
-from ko_tui.backend.paths.diagnosis.install_rules import PROXY_NOTE
+from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, KERNEL_ROUTES, SERVICE_SUMMARY, NextStep
 from ko_tui.backend.paths.diagnosis.subject_rules import check_path
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
@@ -48,6 +48,15 @@ def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
         return False
     is_custom = request.ct or request.src_ip or request.src_mac or request.dst_mac or request.select_id
     return not is_custom and (request.ttl, request.tcp_flags) == (DEFAULT_TTL, TCP_SYN)
+
+
+def prefetch_connection(cluster: Cluster, plan: TracePlan) -> None:
+    """Begin to read the stacks of both ends. Those of a Service's endpoints are read together, once they are known."""
+    if can_read_path(cluster, plan) and plan.service.kind != "service":
+        ends = (plan.source, plan.destination)
+        cluster.pool.submit(
+            prefetch_stacks, current_model(cluster), ends, plan.packet.family, plan.packet.protocol
+        )
 
 
 @trace_check
@@ -93,8 +102,10 @@ def _walk_endpoints(predicted: TraceResult) -> list[Walk]:
     is_single = predicted.works is False or bool(plan.request.backend)
     if not is_single:
         addresses = list(dict.fromkeys((shown, *map(host_of, predicted.service_endpoints))))[:MAX_ENDPOINTS]
-        receivers = (known_receiver(predicted.model, plan.destination, address) for address in addresses)
-        prefetch_stacks(predicted.model, (plan.client, *receivers), plan.packet.family, plan.packet.protocol)
+        receivers = (known_receiver(predicted.model, plan.service, address) for address in addresses)
+        prefetch_stacks(
+            predicted.model, (plan.client, plan.source, *receivers), plan.packet.family, plan.packet.protocol
+        )
     first = Walk(predicted, plan.lb_dst or shown).run()
     if plan.request.backend or _failure_stands(predicted, first):
         return [first]
@@ -145,15 +156,15 @@ def _with_steps(result: TraceResult, walk: Walk) -> TraceResult:
     steps = walk.record.steps
     count = walk.steps_before if walk.legs.last_request else len(steps)
     diagnosis = result.packet_diagnosis
-    if walk.record.endpoints and walk.record.is_whole:
-        diagnosis = diagnosis.without_notes({PROXY_NOTE})
+    if any(step.kind in ("rewrite", "drop") for step in steps):  # they show what the node really does
+        diagnosis = diagnosis.without_notes({PROXY_NOTE, PAST_PROXY})
     flows = replace(result.flows, steps_before=steps[:count], steps_after=steps[count:])
     return replace(result, flows=flows, packet_diagnosis=diagnosis)
 
 
 def _with_loss(result: TraceResult, walk: Walk) -> TraceResult:
     finding = walk.record.finding
-    diagnosis = result.packet_diagnosis.without_notes({*ENDPOINT_NOTES, PROXY_NOTE})
+    diagnosis = result.packet_diagnosis.without_notes(ENDPOINT_NOTES)
     if finding is None or finding == diagnosis.deciding:
         return result
     facts = {**finding.facts, "is_before_ovn": walk.legs.last_request is None}

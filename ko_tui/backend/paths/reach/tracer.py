@@ -22,6 +22,7 @@ from ko_tui.backend.model.crashes import (
     collecting_crashes,
     run_check,
 )
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.state.services import host_of
@@ -32,6 +33,7 @@ from ko_tui.backend.paths.reach.backend_traces import BackendTrace, PoolBackend,
 from ko_tui.backend.paths.reach.classes import EndpointClasses
 from ko_tui.backend.paths.reach.intent import is_blocked_by_policy, separate_vpcs
 from ko_tui.backend.paths.reach.result import NameSwap, Reach, ReachState, cause_for
+from ko_tui.backend.paths.trace.address_resolution import may_filter_arp
 from ko_tui.backend.paths.trace.connection_check import BackendCheck, ConnectionCheck, for_any_source, went_to
 from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError, WrongGatewayError
@@ -88,7 +90,13 @@ class DestinationTracer:
         self._classes = classes
         self._names_rules = names_rules
         self._new_check = partial(
-            ConnectionCheck, cluster, endpoints, cancel, names_rules=names_rules, traces_reply=traces_reply
+            ConnectionCheck,
+            cluster,
+            endpoints,
+            cancel,
+            names_rules=names_rules,
+            traces_reply=traces_reply,
+            traces_arp=read_or(False, may_filter_arp, current_model(cluster)),
         )
         self._working = working or {}
         self._pools: dict[BackendPool, PoolTraces] = {}  # of OVN's load balancers

@@ -91,16 +91,16 @@ def resolve_address(cluster: Cluster, plan: TracePlan, address: str) -> Resoluti
 
 
 @fact("ACL")
-def _may_filter_arp(model: Model) -> bool:
+def may_filter_arp(model: Model) -> bool:
     """Return whether an ACL drops more than IP packets. Those that Kube-OVN makes of policies do not."""
     rows = model.cluster.rows("nb", "ACL", ("action", "match")).value
     matches = (str(row["match"]) for row in rows if row["action"] in ("drop", "reject"))
     return any("arp" in match or not _ONLY_IP.search(match) for match in matches)
 
 
-def filtered_resolutions(request: TraceResult, reply: ReturnPath | None) -> list[Resolution]:
-    """Return how both ends resolve their usual next hops; none if no ACL can block that. Raises KoError."""
-    if request.connections is None or not read_or(False, _may_filter_arp, request.model):
+def usual_resolutions(request: TraceResult, reply: ReturnPath | None) -> list[Resolution]:
+    """Return how both ends resolve their usual next hops. Raises KoError."""
+    if request.connections is None:
         return []
     plans = (request.plan, reply.result.plan) if reply else (request.plan,)
     return [resolve_address(request.model.cluster, plan, hop) for plan in plans if (hop := _next_hop(plan))]

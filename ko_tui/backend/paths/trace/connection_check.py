@@ -19,11 +19,11 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.paths.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
 from ko_tui.backend.paths.diagnosis.model import LOST_REPLY
-from ko_tui.backend.paths.trace.address_resolution import filtered_resolutions
+from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.paths.trace.gateway import pass_gateway, requests_sent_back
 from ko_tui.backend.paths.trace.local import simulate_verdict
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.proxy import plan_to_endpoint, trace_past_proxy
 from ko_tui.backend.paths.trace.return_path import plan_reply, trace_return_path
@@ -62,12 +62,14 @@ class ConnectionCheck:
         *,
         names_rules: bool = True,
         traces_reply: bool = True,
+        traces_arp: bool = True,
     ) -> None:
         self._cluster = cluster
         self._known = known
         self._cancel = cancel
         self.names_rules = names_rules
         self._traces_reply = traces_reply
+        self._traces_arp = traces_arp
         self.steps: list[Sequence[Step]] = []  # the tables visited, for each simulation
         self.gateways: list[GatewayPass] = []  # that the packets reached
         self.verdicts: list[Finding] = []  # the deciding finding of each packet
@@ -102,15 +104,20 @@ class ConnectionCheck:
         if gateway is not None or not self._traces_reply:
             return None  # a reply through the gateway is not traced
         path = trace_return_path(self._cluster, result, known=self._known, run=self._simulate_reply)
-        for resolution in filtered_resolutions(result, path):
-            self.steps += resolution.trace.steps
-            if loss := resolution.loss:
-                self.last_lost = resolution.trace
-                return loss
+        if self._traces_arp and (loss := self._why_unresolved(result, path)):
+            return loss
         if path is None or not path.why:
             return path.doubt if path else None
         title = tr("OVN allows the request, but the reply is lost: {reason}", reason=path.why)
         return verdict_finding(LOST_REPLY, Verdict.DROPPED, title)
+
+    def _why_unresolved(self, result: TraceResult, path: ReturnPath | None) -> Finding | None:
+        for resolution in usual_resolutions(result, path):
+            self.steps += resolution.trace.steps
+            if loss := resolution.loss:
+                self.last_lost = resolution.trace
+                return loss
+        return None
 
     def check_backend(self, first: TraceResult | TracePlan, backend: str) -> BackendCheck:
         """Return whether the endpoint ``ADDRESS:PORT`` of a Service responds.

@@ -308,7 +308,9 @@ class _EntranceSearch:
         dialled = with_port(next(ip for ip in node.ips if ip in self.targets), self.request.dst_port)
         for pod in map(Pod, self.cluster.objects(PODS, field_selector=f"spec.nodeName={node.name}")):
             address = nics_of_pod(pod)[0].ip(6 if ":" in self.client.ips[0] else 4)
-            for port in pod.ports if pod.is_running and address and not pod.host_network else ():
+            if pod.host_network or not (pod.is_running and address):
+                continue
+            for port in pod.ports:
                 if (port.host_port, port.protocol) == wanted:
                     why = tr("It is a hostPort of {pod}.", pod=pod.key)
                     yield Entrance(

@@ -9,7 +9,7 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCanc
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep
-from ko_tui.backend.paths.trace.address_resolution import filtered_resolutions
+from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.crashed_checks import trace_check, with_crashes
 from ko_tui.backend.paths.trace.endpoint_selection import with_selection_note
 from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
@@ -98,7 +98,7 @@ def with_address_resolution(cluster: Cluster, result: TraceResult) -> TraceResul
     """Return a working trace as lost if OVN blocks the ARP or ND of either end."""
     if not result.works or result.continued:
         return result
-    for resolution in filtered_resolutions(result, result.return_path):
+    for resolution in usual_resolutions(result, result.return_path):
         if loss := resolution.loss:
             diagnosis = Diagnosis((loss,), next_steps=(NextStep(loss.key, loss.next_step),))
             return replace(result, packet_diagnosis=diagnosis, return_path=None, choices=())
