@@ -41,6 +41,7 @@ nav:
       - ovn-for-humans.md
   - Behaviour and limits:
       - safety.md
+      - details/connection.md
       - details/status.md
       - comparison.md
       - details/packet-loss.md

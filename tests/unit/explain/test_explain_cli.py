@@ -78,7 +78,7 @@ def test_a_file_is_read_and_json_printed(explain, tmp_path):
 
 def test_chinese_on_request(explain):
     _, out, _ = explain("--lang", "zh", given=traces("25.03.3")["trace-svc-dns-udp"])
-    assert out.startswith("✔ 已送达")
+    assert out.startswith("✔ OVN 允许")
 
 
 def test_logical_flows_are_explained(explain):

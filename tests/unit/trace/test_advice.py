@@ -53,13 +53,13 @@ def traced(session: Cluster, line: str) -> TraceResult:
 @pytest.mark.parametrize(
     ("line", "words"),
     [
-        ("default/client default/web-0 tcp 8080", ["--ovs", "--reply", f"{MODEL_COMMAND} tcpdump default/web-0"]),
+        ("default/client default/web-0 tcp 8080", ["--reply", f"{MODEL_COMMAND} tcpdump default/web-0"]),
         ("default/client 8.8.8.8 icmp", ["node kube-ovn-worker were not checked", "ip route get 8.8.8.8; iptables "]),
         ("default/client 2001:4860::8 icmp", ["natOutgoing rules of node kube-ovn-worker", " ip6tables "]),
         ("default/client 172.18.0.3 tcp 22", ["The node receives it on ovn0"]),
         ("default/client default/host-agent tcp 80", ["The node receives it on ovn0"]),
         ("default/client default/vm1 tcp 22", [f"{MODEL_COMMAND} tcpdump default/vm1)"]),
-        ("default/client default/web-0 tcp 80 ct=est,rpl", ["Request and reply are delivered"]),
+        ("default/client default/web-0 tcp 80 ct=est,rpl", ["capture the pod's traffic"]),
         ("default/client svc/default/sticky tcp 80", ["Connect again", "sessionAffinity: None"]),
         ("default/web-0 8.8.8.8 icmp", ["find MAC_Binding 'ip=\"203.0.113.1\"' "]),
         ("node//kube-ovn-worker 9.9.9.9 icmp", ["In node//kube-ovn-worker: ip route get 9.9.9.9"]),
@@ -76,7 +76,7 @@ def traced(session: Cluster, line: str) -> TraceResult:
         ("default/client prod/db-0 tcp 5433", ["groups of prod/db-0 (sg1)", "kubectl get security-groups sg1 -o"]),
         ("default/client 255.255.255.255 udp 67", ["enableDHCP of subnet ovn-default", " client.default dhcpv4_"]),
         ("default/dhcp-pod ff02::1:2 udp 547", ["enableDHCP of subnet dhcp-net", " dhcp-pod.default dhcpv6_options"]),
-        ("vpc2/tenant-a 8.8.8.8 icmp", ["routes for 8.8.8.8: kubectl ko nbctl lr-route-list vpc2"]),
+        ("vpc2/tenant-a 8.8.8.8 icmp", ["spec.staticRoutes of Vpc vpc2"]),
     ],
 )  # fmt: skip
 def test_where_to_look_now(model: Cluster, line: str, words: list[str]) -> None:
@@ -230,7 +230,7 @@ def test_a_headline_without_a_packet_has_the_plain_reason() -> None:
             "The physical network has no route to 10.16.0.10",
         ),
         ("vpc2/tenant-a svc/default/web tcp 80", "No load balancer of subnet vpc2-net (VPC vpc2) serves"),
-        ("node//kube-ovn-worker svc/default/web tcp 80", "trace from the node to one of the Service's pods"),
+        ("node//kube-ovn-worker svc/default/web tcp 80", "The node translates it"),
         ("default/client svc/default/web tcp 80 ct=est", "so the packet stays untranslated"),
         ("default/multi default/multi@net1 icmp", "the packet stays in its kernel"),
         ("node//kube-ovn-worker 100.64.0.3 icmp", "the packet stays in its kernel"),
