@@ -50,8 +50,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     """Plan and trace the packet of a query, with all that its options add."""
     cluster.explains_stages = any((query.verbose, query.objects, query.json, query.compare, query.format))
     request = query.request(cluster.options.namespace or cluster.default_namespace)
-    is_round_trip = not (query.reply or query.one_way or query.prints_raw or query.compare)
-    request = with_chosen_pods(cluster, request, frontend, checks_dns=is_round_trip)
+    request = with_chosen_pods(cluster, request, frontend, checks_dns=query.is_round_trip)
     try:
         plan = make_plan(cluster, request) if query.plan else prepare_trace(cluster, request, cancel)
     except KoError as error:
@@ -65,7 +64,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     if query.plan:
         return _plan_report(cluster, plan)
     note_ping(cluster, plan.request, plan.destination, frontend)
-    if is_round_trip and cluster.live and not query.ovn_only:
+    if query.is_round_trip and cluster.live and not query.ovn_only:
         from ko_tui.backend.paths.connection.verdict import prefetch_connection  # loads while OVN is read
 
         prefetch_connection(cluster, plan)
@@ -79,7 +78,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         frontend.note(note.title)  # the output looks like that of ovn-trace
     if query.compare:
         return _compare(cluster, result, query.compare, cancel)
-    if is_round_trip:
+    if query.is_round_trip:
         result = with_round_trip(cluster, result, cancel, frontend, ovn_only=query.ovn_only)
     return _report(query, cluster, _with_options(query, cluster, result, cancel), cancel)
 

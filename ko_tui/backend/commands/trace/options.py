@@ -140,6 +140,11 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
         return self.raw or bool(self.forms) or self.format == "ovn-trace"
 
     @property
+    def is_round_trip(self) -> bool:
+        """Whether the whole connection is checked, and not one packet."""
+        return not (self.reply or self.one_way or self.prints_raw or self.compare)
+
+    @property
     def prints_json(self) -> bool:
         if self.compare and not self.is_offline:
             return self.json

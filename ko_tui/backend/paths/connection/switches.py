@@ -35,7 +35,8 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
     traces = [partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0) for leg in legs]
     bridges = [partial(read_tunnel_bridge, leg.model, leg.plan.source.node) for leg in legs]
     reads: list[Callable[[], DatapathTrace | None]] = [*traces, *bridges]
-    remaining = filter(None, cluster.runner.gather(reads))
+    outcomes = cluster.runner.gather(reads)
+    remaining = (outcome for outcome in outcomes if outcome is not None)
     for walk in walks:
         _check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)])
 
