@@ -3,6 +3,7 @@ cases."""
 
 from __future__ import annotations
 
+import re
 import shlex
 import shutil
 import time
@@ -130,8 +131,8 @@ def test_a_repair_that_is_undone_after_a_second_is_a_line() -> None:
 def test_a_repair_that_lasts_begins_a_period_however_soon_it_comes() -> None:
     with lived(BLOCK, ALLOW, apart=1.0) as session:
         text = when(session, PAIR)
-    periods = [line.split()[:2] for line in text.splitlines() if line.startswith(("Work", "Broken"))]
-    assert periods == [["Working", "since"], ["Broken", "until"], ["Worked", "until"]]
+    periods = re.findall(r"(?m)^(Allowed by OVN|Broken) (since|until)", text)
+    assert periods == [("Allowed by OVN", "since"), ("Broken", "until"), ("Allowed by OVN", "until")]
 
 
 @pytest.mark.parametrize("ahead", [-90.0, 90.0])
