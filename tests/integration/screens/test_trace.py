@@ -250,7 +250,8 @@ async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> No
             text = path.read_text()
             assert "10.16.0.4" in text, suffix
         facts = json.loads((tmp_path / "kept.json").read_text())
-        assert facts["verdict"] == "delivered" and facts["stages"]
+        assert facts["reason"] == "path_unread"  # the recording has no OpenFlow
+        assert facts["stages"]
         driven.app.screen.take_save(str(tmp_path / "kept.txt"))
         await driven.until(lambda: "File exists" in driven.text())
         await driven.press("s", "tab", "enter")
