@@ -78,7 +78,7 @@ async def test_a_packet_is_seen_looked_at_and_traced(
         await driven.until(lambda: driven.app.screen is screen)
         await driven.press("t")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        assert "Delivered to default/web-0" in driven.text()
+        await driven.sees("default/web-0.", "Return path OK")
 
 
 async def test_two_places_in_order_of_time(

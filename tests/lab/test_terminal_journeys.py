@@ -45,7 +45,8 @@ def sshd(tmp_path: Path) -> ssh.Server:
 @pytest.mark.lab
 def test_the_same_through_ssh(running_lab: RunningLab, sshd: ssh.Server, tmp_path: Path) -> None:
     with Terminal(sshd.argv(tmp_path, {"KUBECONFIG": str(running_lab.kubeconfig)}), tmp_path) as terminal:
-        assert "Delivered" in compose(terminal)
+        compose(terminal)
+        terminal.wait("Delivered")
         terminal.keys("q")
         terminal.wait("Quit ko-tui?")
         terminal.keys("Enter")

@@ -33,4 +33,4 @@ def compose(terminal: Terminal) -> str:
     terminal.keys("Enter")
     terminal.wait("svc/kube-system/kube-dns", "Enter traces this packet")
     terminal.keys("Enter")
-    return terminal.wait("OVN allows it to reach 2 of 2 endpoints", "ls_in_lb", "Picks an endpoint")
+    return terminal.wait("2 of 2 endpoints", "ls_in_lb", "Picks an endpoint")

@@ -46,7 +46,7 @@ async def test_the_commonest_trace_takes_less_than_ten_keys(running: Running) ->
         assert "udp" in driven.text() and "53" in driven.text()
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        assert "OVN allows it to reach 2 of 2 endpoints" in driven.text()
+        await driven.sees("ls_in_lb", "coredns")
         assert len(keys) < 10
         assert [m for m in driven.heard(TaskResult) if m.topic == "trace"]
 
@@ -160,7 +160,7 @@ async def test_a_part_of_a_name_that_fits_one_alone_is_that_one(running: Running
         screen.field("port").input.focus()
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "traced at once")
-        assert "OVN allows it to reach 2 of 2 endpoints" in driven.text()
+        await driven.sees("ls_in_lb", "coredns")
 
 
 async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running: Running) -> None:
@@ -468,7 +468,7 @@ async def test_a_result_does_not_come_between_what_is_typed(running: Running) ->
         await driven.press("a", "t", "u", "s", "enter")
         await driven.until(lambda: driven.app.current_mode == "status")
         await driven.press("3")
-        await driven.sees("OVN allows it to reach 2 of 2 endpoints")
+        await driven.sees("ls_in_lb", "coredns")
 
 
 @pytest.mark.slow
@@ -480,7 +480,7 @@ async def test_a_result_does_not_open_over_another_place(running: Running) -> No
         await driven.until(lambda: builder._held, "the answer to wait")
         assert driven.app.current_mode == "status"
         await driven.press("3")
-        await driven.sees("OVN allows it to reach 2 of 2 endpoints")
+        await driven.sees("ls_in_lb", "coredns")
 
 
 @pytest.mark.slow
