@@ -8,7 +8,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.check import guard_for
-from ko_tui.backend.access.guard.tables import COMPLETE, DROPPING, FIXED, find_fixed
+from ko_tui.backend.access.guard.tables import COMPLETE, DROPPING, FIXED, LIST_NFT_TABLES, find_fixed
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ProgramStartError
 from tests.support.lab.running import RunningLab
@@ -74,6 +74,10 @@ NODE = (
     "sysctl -a",
     "netstat -tunlp",
     "ipset list",
+    "ipset save",
+    "ipvsadm -Sn",
+    "ss -Hlntu",
+    shlex.join(LIST_NFT_TABLES),
     "ipsec statusall",
     "gobgp neighbor",
     "ethtool -k ovn0",
@@ -90,7 +94,7 @@ MAY_BE_ABSENT = {
     "/usr/sbin/ip6tables-legacy", "/usr/sbin/ip6tables-nft", "/usr/sbin/iptables-legacy",
     "/usr/sbin/iptables-nft", "/kube-ovn/kube-ovn-acl-sample", "gobgp",
     "iptables-save", "ip6tables-nft-save", "iptables-nft-save",
-    "nft", "arping", "ethtool", "ipset", "ipsec", "ndisc6", "netstat",
+    "nft", "arping", "ethtool", "ipset", "ipvsadm", "ipsec", "ndisc6", "netstat",
 }  # fmt: skip
 
 
@@ -98,7 +102,7 @@ def words(line: str) -> tuple[str, ...]:
     if line.startswith("pkill"):  # its pattern has blanks
         head, _, tail = line.partition("^")
         return (*head.split(), "^" + tail)
-    return tuple(shlex.split(line) if line.startswith("grep") else line.split())
+    return tuple(shlex.split(line) if line.startswith(("grep", "python3")) else line.split())
 
 
 def state(lab: RunningLab) -> list[str]:

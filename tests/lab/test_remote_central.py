@@ -77,7 +77,7 @@ def test_the_configuration_names_the_other_cluster(
     cluster = ["--kubeconfig", str(contexts), "--context", "tenant", "--config", str(config)]
     assert main([*cluster, "nbctl", "--bare", "--columns=name", "list", "Logical_Router"]) == 0
     assert "ovn-cluster" in capsys.readouterr().out
-    assert main([*cluster, "trace", "default/client", "default/server", "tcp", "80"]) == 0
+    assert main([*cluster, "trace", "default/client", "default/web-1", "tcp", "8080"]) == 0
     assert "Delivered" in capsys.readouterr().out
     assert main([*cluster, "when", "default/client", "default/server", "tcp", "80"]) == 0
     assert "from the log of ovn-central" in capsys.readouterr().out

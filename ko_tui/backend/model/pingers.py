@@ -15,11 +15,11 @@ from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import MAX_AGE, TIMEOUT
 from ko_tui.backend.model.state.clock import seconds_since
-from ko_tui.backend.model.state.daemon_logs import TAIL
 from ko_tui.backend.model.state.pinger_output import Probe, ProbeKind, parse_probes
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 
+TAIL = 400  # lines of a log in one read
 CURRENT_SECONDS = 180.0  # for which a test counts; a round waits 30 s for each node that is down
 MIN_FAILURES = 2  # a busy pinger can miss all replies to one test, since it waits only a second
 IN_CLUSTER: tuple[ProbeKind, ...] = ("pod", "node", "dns", "api")  # many clusters have no way to the others

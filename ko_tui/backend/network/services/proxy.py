@@ -128,8 +128,6 @@ def service_at_node_port(cluster: Cluster, protocol: str, number: int) -> tuple[
 
 def proxy_class(cluster: Cluster, client: Endpoint, service: Endpoint) -> Hashable:
     """Return a value that is equal for clients whose connections a proxy treats alike. Raises ClusterError."""
-    if client.kind == "node" and service.kind == "service":
-        return client.key
     proxy = service_proxy(cluster) if service.kind == "service" else None
     if proxy is None:
         return None
