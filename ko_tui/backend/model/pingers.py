@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import PINGER, tool_container
+from ko_tui.backend.access.cluster.pods import PINGER, ComponentNotFoundError, tool_container
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import ForbiddenError, NotFoundError, NotInSnapshotError
@@ -79,7 +79,7 @@ def read_pinger(cluster: Cluster, node: str, max_age: float = THIS_QUESTION) -> 
 
 def _ready_pingers(cluster: Cluster) -> _Pingers:
     pods = []
-    with suppress(ForbiddenError, NotInSnapshotError):
+    with suppress(ComponentNotFoundError, ForbiddenError, NotInSnapshotError):
         pods = [pod for pod in map(Pod, cluster.app_pods(PINGER)) if pod.is_ready and not pod.is_terminating]
     return _Pingers({pod.name: pod for pod in pods}, {pod.node: pod for pod in pods})
 
