@@ -33,7 +33,7 @@ JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     "Since when is this Service down?": ("when", EMPTY, "T14:03"),
     "Is the cluster healthy, and what do I do?": ("status", {}, "why vpc2/tenant-b"),
     "Who has this address?": ("whois", {"text": "10.16.0.12"}, "web-0"),
-    "Who cannot reach this Service?": ("reach", WEB, "of 18 sources can connect"),
+    "Who cannot reach this Service?": ("reach", WEB, "OVN allows 11 of 18 sources"),
     "Which rule nearly allows it?": ("why_not", API, "is not in $np1.prod.ingress.allow"),
     "What changed today?": ("changes", {"time": "1d"}, "10.16.0.13:8080 removed"),
     "Which pods have problems?": ("pods", {}, "a static route sends its traffic"),

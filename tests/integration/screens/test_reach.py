@@ -20,7 +20,7 @@ async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running
         table.move_to([end.key for end in table.shown()].index("svc/default/web"))
         await driven.press("W")
         await driven.until(lambda: isinstance(driven.app.screen, ReachScreen))
-        await driven.sees("of 18 can connect", "No load balancer", "reachability of svc/default/w")
+        await driven.sees("OVN allows 11 of 18", "No load balancer", "reachability of svc/default/w")
         assert [m for m in driven.heard(TaskResult) if m.topic == "reach"]
         await driven.press("slash")
         await driven.type("dhcp")
