@@ -31,7 +31,7 @@ async def test_from_the_status_to_the_trace_of_a_broken_path(running: Running, t
     settings = Settings(start="status", network_tests=str(file))
     async with running((120, 40), open_session=open_model, settings=settings) as driven:
         await driven.sees(
-            "1 of 2 paths as expected, 1 test not checked", "Clients: default/server → prod/api-6b9f7"
+            "1 of 2 paths as expected in OVN, 1 test not checked", "Clients: default/server → prod/api-6b9f7"
         )
         await driven.sees("tenant-b")
         await driven.press("g", "j", "enter")
