@@ -158,3 +158,9 @@ def test_commands_on_the_databases_see_the_whole_exchange(lab: RunningLab, chang
     reached = {source["source"]: source["reached"] for source in sources}
     assert reached[CLIENT] is False
     assert reached["default/client"] is (change == BLOCK_ARP)
+
+
+def test_reply_to_a_masqueraded_node_goes_to_its_join_address(lab: RunningLab) -> None:
+    with changed(lab, "nb: acl-add ovn-default to-lport 1400 'ip4.dst == 172.18.0.0/24' drop", UNDO_ACLS):
+        assert any(ask(lab.cluster, NODE, "10.96.0.10", 53, "UDP", 0.5) for _ in range(20))
+        assert run_json(lab, "trace", f"node/{NODE}", *DNS.split()).status == 0

@@ -15,11 +15,12 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.northd_status import parse_northd
 
 STALE = "database.stale"
 DOUBT_AGE = 60.0  # seconds after which a copy in doubt is read again
+_NO_NORTHD = N_("No ovn-northd is active, so the SB database may lack recent changes.")
 
 
 def doubts(cluster: Cluster) -> list[Finding]:
@@ -32,6 +33,11 @@ def doubts(cluster: Cluster) -> list[Finding]:
         for reason in dict.fromkeys(reasons)
         if reason
     ]
+
+
+def may_differ_from_nodes(cluster: Cluster) -> bool:
+    """Return whether the nodes may follow other rows than were read. Without ovn-northd, they follow the same."""
+    return any(doubt.title != tr(_NO_NORTHD) for doubt in doubts(cluster))
 
 
 def doubts_among(findings: Iterable[Finding]) -> list[Finding]:
@@ -54,7 +60,7 @@ def _stale_reasons(cluster: Cluster, name: DatabaseName) -> Iterator[str]:
         needs_northd
         and cluster.cache.get(_lacks_northd, partial(_lacks_northd, cluster), max_age=ROWS_AGE).value
     ):
-        yield tr("No ovn-northd is active, so the SB database may lack recent changes.")
+        yield tr(_NO_NORTHD)
 
 
 def _lacks_northd(cluster: Cluster) -> bool:

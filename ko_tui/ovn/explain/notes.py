@@ -181,7 +181,7 @@ def _random_backend(stage: ExplainedStage) -> str:
 
 
 def _unknown_tables(stages: Sequence[ExplainedStage]) -> Iterator[str]:
-    if names := dict.fromkeys(stage.stage.name for stage in stages if not stage.known):
+    if names := dict.fromkeys(stage.stage.name for stage in stages if stage.stage.name and not stage.known):
         yield tr(
             "Unknown tables ({names}): they are from an older, newer or patched OVN.", names=join_list(names)
         )

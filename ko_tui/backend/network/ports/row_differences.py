@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterable
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference, nbctl_command
 from ko_tui.backend.network.ports.rows import Missing, SharedAddress, WrongMac
@@ -57,6 +58,9 @@ class WrongAddresses(PortDifference, frozen=True):
     effect = N_("Packets for the pod are not delivered.")
     effect_of_many = N_("Packets for these pods are not delivered.")
     advice = N_("Make kube-ovn-controller rewrite the port: {rewrite}")
+
+    def affects(self, path: PacketPath) -> bool:
+        return path.routing is not None and path.routing.is_lost
 
 
 class EditedAnnotation(PortDifference, frozen=True):

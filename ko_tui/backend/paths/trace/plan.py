@@ -224,7 +224,7 @@ class _Planner:
         source = self.source
         family = self._family()
         src_ip = self._source_address(family)
-        dst_ip = _require_address("destination", self.destination, self.destination.ip(family), family)
+        dst_ip = self._destination_address(family)
         self._because(N_("dst IP"), dst_ip, tr("The address of {key}.", key=self.destination.key))
         is_echo_reply = request.protocol is Protocol.ICMP and "rpl" in "".join(request.ct[:1])
         return Packet(
@@ -292,6 +292,13 @@ class _Planner:
         if len(shared) == 2:
             self._because(N_("IP family"), "IPv4", tr("Both have IPv4 and IPv6; IPv4 is the default."))
         return shared[0]
+
+    def _destination_address(self, family: int) -> str:
+        """Return the address that the request names, or else the first. A node has two of each family."""
+        named = self.request.destination
+        if named in self.destination.ips and ipaddress.ip_address(named).version == family:
+            return named
+        return _require_address("destination", self.destination, self.destination.ip(family), family)
 
     def _source_address(self, family: int) -> str:
         source = self.source

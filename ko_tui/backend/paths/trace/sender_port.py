@@ -5,7 +5,7 @@ from __future__ import annotations
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.doubts import may_differ_from_nodes
 from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.names.lookup import NotTraceableError, missing_port
 from ko_tui.backend.network.ports.rows import Missing
@@ -36,7 +36,7 @@ def sender_port_error(cluster: Cluster, plan: TracePlan) -> NotTraceableError:
     if source.lsp != plan.packet.inport:
         return missing_port(plan.packet.inport)
     model = current_model(cluster)
-    is_current = needs_port(source) and not (cluster.is_past or doubts(cluster))
+    is_current = needs_port(source) and not (cluster.is_past or may_differ_from_nodes(cluster))
     problems = check_subjects(model, [Nic.of(source)]).problems if is_current else ()
     for problem in problems:
         if isinstance(problem, Missing):
