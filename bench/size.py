@@ -2,7 +2,7 @@
 
 ``SIZES=500,5000,20000`` are the numbers of pods. ``COMMANDS=status,pods`` selects commands; ``LIMIT=600`` stops each
 after so many seconds. ``BASELINE=commit`` and ``KUBECTL_KO=script`` add the goals that are ratios to these. Every
-figure is that of one run, and of an empty cache unless the command is ``trace_again``.
+figure is that of one run, and of an empty cache unless the command is ``trace_again`` or ``trace_ovn_only``.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ SIZES = sorted(map(int, os.environ.get("SIZES", "500,5000,20000").split(",")))
 LIMIT = int(os.environ.get("LIMIT", "600"))
 REMOTE = 0.08  # seconds to the API server and back
 FAR = 1.0  # so far that round trips can be counted
-TIMES_KUBECTL_KO = 5
+TIMES_KUBECTL_KO = {"trace_again": 2, "trace_ovn_only": 5}
 MAX_LEADER_BUSY = 0.5  # seconds
 MAX_MEMORY_MB, MEMORY_SIZE = 400, 20_000
 MAX_EXPONENT = 1.0
@@ -60,6 +60,7 @@ TRACE = "trace default/client {open_ip} tcp 8080"
 COMMANDS = {
     "trace": Command(TRACE, round_trip_time=REMOTE),
     "trace_again": Command(TRACE, round_trip_time=REMOTE, keeps_cache=True),
+    "trace_ovn_only": Command(f"{TRACE} --ovn-only", round_trip_time=REMOTE, keeps_cache=True),
     "trace_service": Command("trace default/client {service} tcp 80", round_trip_time=REMOTE),
     # A source route of the small lab keeps default/web-0 from DNS. In a large cluster, that is not traced.
     "status": Command("status", exit_code=1, other_exit_code=0),
@@ -79,6 +80,8 @@ COMMANDS = {
     "far_why": Command("why default/client", round_trip_time=FAR, only_size=500),
 }
 GOALS = (
+    Goal("trace", 0, "execs", 30),
+    Goal("trace_again", 0, "execs", 30),
     Goal("trace_again", 20_000, "cluster_cpu", 0.05, of_baseline=True),
     Goal("status", 20_000, "cluster_cpu", 0.25, of_baseline=True),
     Goal("pods", 500, "cpu", 0.05, of_baseline=True),
@@ -134,8 +137,8 @@ class SizeBench:
             for goal in GOALS:
                 if goal.command == name and goal.size in (0, self.size):
                     self._judge(goal, cost)
-        if "trace_again" in self.costs:
-            self._compare_with_kubectl_ko(self.costs["trace_again"])
+        if traces := [name for name in TIMES_KUBECTL_KO if name in self.costs]:
+            self._compare_with_kubectl_ko(traces)
         self._judge_all()
 
     def _run(self, program: Program, name: str) -> Cost:
@@ -161,14 +164,20 @@ class SizeBench:
             suffix = "of_stopped_baseline" if old.was_stopped else "of_baseline"
             at_most(f"{name}_{suffix}", value / getattr(old, goal.figure), goal.most)
 
-    def _compare_with_kubectl_ko(self, cost: Cost) -> None:
-        script, name = os.environ.get("KUBECTL_KO"), f"size.trace_again_{self.size}_vs_kubectl_ko"
+    def _compare_with_kubectl_ko(self, traces: list[str]) -> None:
+        script = os.environ.get("KUBECTL_KO")
         if not script:
-            print(f"# {name} needs KUBECTL_KO")
+            print("# the ratios to kubectl ko need KUBECTL_KO")
             return
         theirs = self._run(Program("kubectl-ko", ("bash", script)), "trace_again")
-        times = theirs.seconds / cost.seconds
-        line(name, times, f">={TIMES_KUBECTL_KO}", times >= TIMES_KUBECTL_KO and not theirs.exit_code)
+        for name in traces:
+            times, least = theirs.seconds / self.costs[name].seconds, TIMES_KUBECTL_KO[name]
+            line(
+                f"size.{name}_{self.size}_vs_kubectl_ko",
+                times,
+                f">={least}",
+                times >= least and not theirs.exit_code,
+            )
 
     def _judge_all(self) -> None:
         """Print the goals that hold for every command, by the command that is worst."""

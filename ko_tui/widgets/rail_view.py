@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from itertools import chain
 from typing import TYPE_CHECKING, ClassVar
 
 from textual import events
@@ -21,7 +22,7 @@ from ko_tui.widgets.step_list import count_pieces
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.ofproto_counts import FlowCount
-    from ko_tui.ovn.explain.model import ExplainedStage
+    from ko_tui.ovn.explain.model import ExplainedStage, PathStep
     from ko_tui.ovn.explain.rail import Rail, RailRow
     from ko_tui.util.filters import Filter
 
@@ -81,13 +82,18 @@ class RailView(LineView, inherit_bindings=False):
         self.rail = rail
         self._revealed = {rail.deciding_stage()}
         self._followed = (-1, "")
-        self._list_rows(rail.deciding_stage())
+        self._list_rows(rail.deciding_stage(), rail.deciding_step())
 
     def extend(self, rail: Rail) -> None:
-        """Show the same stages with further rows, and keep the cursor on its stage."""
+        """Show the same stages with further rows. The cursor goes to one that loses the packet, or else stays."""
         self.rail = rail
         self._revealed.add(self.current_number)
-        self._list_rows(self.current_number)
+        self._list_rows(self.current_number, rail.deciding_step())
+
+    @property
+    def current_step(self) -> PathStep | None:
+        """The part outside of OVN under the cursor. ``current`` is then the stage next to it."""
+        return self.rows[self.cursor].step if self.rows else None
 
     @property
     def current_number(self) -> int:
@@ -114,7 +120,7 @@ class RailView(LineView, inherit_bindings=False):
         return len(self.rows)
 
     def selectable(self, index: int) -> bool:
-        return self.rows[index].kind == "stage"
+        return self.rows[index].kind in ("stage", "step")
 
     def line(self, index: int) -> Line:
         row = self.rows[index]
@@ -139,13 +145,13 @@ class RailView(LineView, inherit_bindings=False):
     def on_resize(self, _: events.Resize) -> None:
         if self.rows:
             with self.prevent(self.Moved):  # it would clear the message whose lines changed the height
-                self._list_rows(self.current_number)
+                self._list_rows(self.current_number, self.current_step)
             self.post_message(self.Refitted())
 
     def keep_cursor_in_sight(self) -> None:
         """Scroll to the cursor; on the first and last stage, also to the sender and the receiver."""
         super().keep_cursor_in_sight()
-        stages = [index for index, row in enumerate(self.rows) if row.kind == "stage"]
+        stages = list(filter(self.selectable, range(len(self.rows))))
         if self.cursor in stages[:1]:
             self.scroll_to(y=max(0, self.cursor + 1 - self.page), animate=False, force=True)
         elif self.cursor in stages[-1:]:
@@ -164,7 +170,7 @@ class RailView(LineView, inherit_bindings=False):
     def action_unfold(self) -> None:
         self._unfolded = self.folded_count > 0
         self._revealed = {self.rail.deciding_stage()}
-        self._list_rows(self.current_number)
+        self._list_rows(self.current_number, self.current_step)
 
     def action_endpoint(self, step: int) -> None:
         self.post_message(self.EndpointWanted(step))
@@ -202,12 +208,13 @@ class RailView(LineView, inherit_bindings=False):
         self._revealed.add(stage)
         self._list_rows(stage)
 
-    def _list_rows(self, stage: int) -> None:
-        """List the rows, with the cursor on a stage, or on the next one if that is folded."""
+    def _list_rows(self, stage: int, step: PathStep | None = None) -> None:
+        """List the rows, with the cursor on a step, or else on a stage, or on the next one if that is folded."""
         self.rows = self._fitting_rows()
         stages = [index for index, row in enumerate(self.rows) if row.kind == "stage"]
         later = (index for index in stages if self.rows[index].stage >= stage)
-        self.lines_changed(cursor=next(later, stages[-1] if stages else 0))
+        steps = (index for index, row in enumerate(self.rows) if step and row.step == step)
+        self.lines_changed(cursor=next(chain(steps, later), stages[-1] if stages else 0))
         self.post_message(self.Moved(self, self.cursor))
 
     def _fitting_rows(self) -> list[RailRow]:

@@ -12,10 +12,12 @@ from textual.widget import Widget
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
+from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.stage_card import stage_card, stage_title
+from ko_tui.render.trace.steps import step_card, step_title
 from ko_tui.widgets.content import content
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rail_view import RailView
@@ -78,7 +80,9 @@ class TraceView(Container):
         self._state.refresh()
         if stage is None:
             return
-        self._card_panel.set_titles(stage_title(stage))
+        self._card_panel.set_titles(
+            step_title(view.current_step) if view.current_step else stage_title(stage)
+        )
         if self._state_panel.display:
             self._path_panel.border_subtitle = self._card_panel.border_subtitle = None
             return
@@ -124,6 +128,9 @@ class TraceView(Container):
         view = self.rail_view
         if view.current is None:
             return [[(tr("The trace has no stages."), "dim")]]
+        if view.current_step:
+            lines = step_card(view.current_step, view.rail.trace.next_steps)
+            return [row for line in lines for row in fold(line, size.width, hanging=2)]
         return stage_card(view.rail.stages, view.current_number, size.width, size.height, view.register)
 
     def _state_lines(self, size: Size) -> Sequence[Line]:

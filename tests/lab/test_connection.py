@@ -8,7 +8,13 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 import pytest
+from textual.message import Message
 
+from ko_tui.app import KoTuiApp
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.config import Settings
+from tests.integration.screens.conftest import Driven
 from tests.support.faults.making import at
 from tests.support.generated_faults.network import ConnectedLab, nat_command
 from tests.support.generated_faults.states import run_json
@@ -29,6 +35,9 @@ class Case(NamedTuple):
     target: str
     change: str
     undo: str = ""  # by default, the change with "del" for "add"
+    status: int = 1
+    names: str = ""  # a part of the explanation or of the advice
+    node_problem: str = ""  # the key under which the checks of the node report it
 
 
 CASES = (
@@ -58,18 +67,21 @@ CASES = (
         OUTSIDE,
         f"{NODE}: sysctl -w net.ipv4.ip_forward=0",
         f"{NODE}: sysctl -w net.ipv4.ip_forward=1",
+        node_problem="node.no_forwarding",
     ),
     Case(
         "kernel.no_proxy_rule",
         NODE_PORT,
         f"{NODE}: iptables -t nat -F KUBE-NODEPORTS",
         f"{NODE}: {nat_command()}",
+        node_problem="node.no_proxy_rules",
     ),
     Case(
         "kernel.no_masquerade",
         OUTSIDE,
         f"{NODE}: iptables -t nat -F OVN-POSTROUTING",
         f"{NODE}: {nat_command()}",
+        node_problem="node.no_nat_rules",
     ),
     Case(
         "node_differs",
@@ -77,8 +89,65 @@ CASES = (
         f"{NODE}: ovs-ofctl add-flow br-int priority=500,tcp,tp_src=8080,actions=drop",
         f"{NODE}: ovs-ofctl del-flows br-int table=0,tcp",
     ),
+    Case(
+        "kernel.firewall",
+        POD,
+        f"{SERVER}: iptables -A INPUT -m conntrack --ctstate NEW -j ACCEPT; iptables -A INPUT -j DROP",
+        f"{SERVER}: iptables -F",
+    ),
+    Case(
+        "kernel.firewall",
+        "fd00:10:16::d tcp 8080",
+        f"{SERVER}: ip6tables -A INPUT -p ipv6-icmp -j DROP; ip neigh flush all",
+        f"{SERVER}: ip6tables -F",
+    ),
+    Case(
+        "kernel.xfrm",
+        POD,
+        f"{CLIENT}: ip xfrm policy add dst 10.16.0.13/32 dir out action block",
+        f"{CLIENT}: ip xfrm policy flush",
+    ),
+    Case(
+        "kernel.low_ttl",
+        "10.17.0.5 tcp 7070",
+        f"{CLIENT}: sysctl -w net.ipv4.ip_default_ttl=1",
+        f"{CLIENT}: sysctl -w net.ipv4.ip_default_ttl=64",
+    ),
+    Case(
+        "kernel.not_tracked",
+        OUTSIDE,
+        f"{NODE}: iptables -t raw -A PREROUTING -s 10.16.0.0/16 -j NOTRACK",
+        f"{NODE}: iptables -t raw -F",
+    ),
+    Case(
+        "kernel.foreign_source",
+        OUTSIDE,
+        f"{NODE}: iptables -t nat -I POSTROUTING -s 10.16.0.0/16 -j SNAT --to 172.18.0.99",
+        f"{NODE}: {nat_command()}",
+        status=3,
+    ),
+    Case(
+        "node_differs",
+        POD,
+        f"{NODE}: ovs-ofctl add-flow br-int priority=500,tcp,tcp_flags=-syn,actions=drop",
+        f"{NODE}: ovs-ofctl del-flows br-int table=0,tcp",
+        names="tcp_flags=-syn",
+    ),
+    Case(
+        "node_differs",
+        POD,
+        f"{NODE}: ovs-ofctl add-flow br-phys priority=500,udp,tp_dst=6081,actions=drop",
+        f"{NODE}: ovs-ofctl del-flows br-phys udp",
+        names="dump-flows br-phys table=0",
+    ),
+    Case(
+        "acl",
+        POD,
+        "nb: acl-add ovn-default to-lport 1500 'tcp.dst == 8080 && tcp.flags == 0/2' drop",
+        UNDO_ACLS,
+    ),
     Case("arp_blocked", POD, BLOCK_ARP, UNDO_ACLS),
-    Case("reply_lost", DNS, STATELESS, UNDO_ACLS),
+    Case("reply_lost", DNS, STATELESS, UNDO_ACLS, names="udp.src == 53"),
 )
 
 
@@ -121,7 +190,10 @@ def test_loss_is_named_and_its_advice_runs(lab: RunningLab, case: Case) -> None:
     with changed(lab, case.change, case.undo):
         assert not connects(lab, case.target)
         answer = run_json(lab, "trace", CLIENT, *case.target.split())
-        assert (answer.status, answer.document["reason"]) == (1, case.reason), answer.explanation
+        assert (answer.status, answer.document["reason"]) == (case.status, case.reason), answer.explanation
+        assert case.names in " ".join((answer.explanation, *answer.document["next_steps"]))
+        if case.node_problem:
+            assert repr(case.node_problem) in str(run_json(lab, "why", f"node/{NODE}").document)
         for command in re.findall(r" in (?:node/)?(\S+: .*)", "\n".join(answer.document["next_steps"])):
             assert at(lab, command)
 
@@ -164,3 +236,55 @@ def test_reply_to_a_masqueraded_node_goes_to_its_join_address(lab: RunningLab) -
     with changed(lab, "nb: acl-add ovn-default to-lport 1400 'ip4.dst == 172.18.0.0/24' drop", UNDO_ACLS):
         assert any(ask(lab.cluster, NODE, "10.96.0.10", 53, "UDP", 0.5) for _ in range(20))
         assert run_json(lab, "trace", f"node/{NODE}", *DNS.split()).status == 0
+
+
+async def test_screen_selects_the_row_that_loses_the_packet(lab: RunningLab) -> None:
+    messages: list[Message] = []
+    options = SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin")
+    app = KoTuiApp(lambda: open_session(options), settings=Settings(start="trace"))
+    async with app.run_test(size=(80, 24), message_hook=messages.append) as pilot:
+        driven = Driven(app, pilot, messages)
+        await driven.settled()
+        await driven.press("escape")
+        await driven.command(f"trace {CLIENT} {SERVER} tcp 81")
+        await driven.until(lambda: f"socket · {SERVER}" in driven.text(), "the card of the socket")
+        await driven.press(".")
+        await driven.until(lambda: "Repairs" in driven.text() and "ss -lntup" in driven.text(), "the advice")
+
+
+def test_reply_that_the_client_ignores_is_lost(lab: RunningLab) -> None:
+    with changed(lab, STATELESS, UNDO_ACLS):
+        answer = run_json(lab, "trace", CLIENT, *DNS.split(), "--reply")
+    assert (answer.status, answer.document["reason"]) == (1, "reply_lost")
+
+
+def test_paused_controller_explains_its_stale_flow(lab: RunningLab) -> None:
+    with changed(
+        lab,
+        "nb: acl-add ovn-default from-lport 1500 'tcp.dst == 8080' drop",
+        f"{NODE}: ovn-appctl -t ovn-controller debug/resume",
+    ):
+        at(lab, f"{NODE}: ovn-appctl -t ovn-controller debug/pause")
+        at(lab, UNDO_ACLS.replace("nb:", "nb: --wait=sb"))
+        assert not connects(lab, POD)
+        answer = run_json(lab, "trace", CLIENT, *POD.split())
+    assert answer.status == 1
+    assert answer.document["next_steps"][0].endswith("debug/resume")
+
+
+@pytest.mark.parametrize(
+    ("server", "scope"), [("10.16.0.222", "ovn"), ("198.51.100.7", "ovn"), ("10.96.0.10", "end_to_end")]
+)
+def test_host_name_is_delivered_only_with_its_lookup(lab: RunningLab, server: str, scope: str) -> None:
+    spec = {"dnsPolicy": "None", "dnsConfig": {"nameservers": [server]}}
+    lab.patch("Pod", "server", "default", lambda pod: pod["spec"].update(spec))
+    assert connects(lab, f"{server} udp 53", attempts=2) is (scope == "end_to_end")
+    assert run_json(lab, "trace", CLIENT, "web.default:80").document["scope"] == scope
+
+
+def test_wrong_neighbour_of_a_userspace_tunnel_is_named(lab: RunningLab) -> None:
+    change = f"{NODE}: ovs-appctl tnl/neigh/set br-phys 172.18.0.2 02:00:00:00:00:09"
+    with changed(lab, change, f"{NODE}: ovs-appctl tnl/neigh/flush"):
+        assert not connects(lab, POD)
+        answer = run_json(lab, "trace", CLIENT, *POD.split())
+    assert (answer.status, answer.document["reason"]) == (3, "tunnel_neighbour")

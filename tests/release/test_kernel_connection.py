@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from ko_tui.backend.access.cluster.runner import CommandRunner
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.kernel.host import KernelLab
 
@@ -22,6 +23,15 @@ IPVS = (
 def lab() -> Iterator[KernelLab]:
     with KernelLab() as running:
         yield running
+
+
+@pytest.fixture(autouse=True)
+def _longer_deadlines(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Give each exec more time, since the guest is emulated."""
+    run = CommandRunner._exec
+    monkeypatch.setattr(
+        CommandRunner, "_exec", lambda *args, **options: run(*args, **options | {"timeout": 240})
+    )
 
 
 def check(lab: KernelLab, client: str, target: str, reason: str) -> None:

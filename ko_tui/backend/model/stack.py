@@ -27,6 +27,7 @@ T = TypeVar("T")
 
 IGNORE_PINGS = {4: "net.ipv4.icmp_echo_ignore_all", 6: "net.ipv6.icmp.echo_ignore_all"}
 _IPVS_DEVICE = "kube-ipvs0"  # without it, ipvsadm would only load its kernel module
+_NO_XFRM = "Cannot open netlink socket"
 _PARSE_ROUTES = {family: partial(parse_routes, family=family) for family in (4, 6)}
 
 
@@ -68,6 +69,19 @@ class Stack(Struct, frozen=True):
     def ignores_pings(self) -> bool:
         """Return whether echo requests get no reply."""
         return bool(self._read(int, "cat", f"/proc/sys/{IGNORE_PINGS[self.family].replace('.', '/')}"))
+
+    def default_ttl(self) -> int:
+        """Return the TTL with which IPv4 packets start."""
+        return self._read(int, "cat", "/proc/sys/net/ipv4/ip_default_ttl")
+
+    def xfrm_policies(self) -> str:
+        """Return the IPsec policies, as ip-xfrm(8) prints them."""
+        try:
+            return self.run("ip", "xfrm", "policy").stdout
+        except UnreadError as error:
+            if _NO_XFRM in error.reason:
+                return ""
+            raise
 
     def tables(self, name: str) -> Sequence[Table]:
         """Return the table of each variant of iptables that has one with this name."""
@@ -125,10 +139,10 @@ class Stack(Struct, frozen=True):
             self.device_settings,
             self.nft_tables,
             self.qdiscs,
+            self.xfrm_policies,
+            self.default_ttl if self.netns else self.ipsets,
             *(partial(self.tables, name) for name in FILTERING_TABLES),
         ]
-        if not self.netns:
-            reads.append(self.ipsets)
         if protocol:
             reads += (
                 partial(self.tables, "nat"),

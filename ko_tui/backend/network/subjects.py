@@ -15,6 +15,7 @@ from ko_tui.backend.network.control_plane.subject import (
     Tables,
 )
 from ko_tui.backend.network.control_plane.unreached import Kubelets
+from ko_tui.backend.network.nodes.kernel import NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -28,6 +29,7 @@ CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Table
 ALL_SUBJECTS: tuple[type[Subject], ...] = (
     *CONTROL_PLANE,
     NodeLogs,
+    NodeKernel,
     NodeSubject,
     ChassisHost,
     Nic,

@@ -163,6 +163,7 @@ class ExplainedTrace(Struct, frozen=True):
     resumed: ExplainedTrace | None = None  # the same packet once its next hop has replied to ARP or ND
     steps_before: list[PathStep] = field(default_factory=list)  # the stages
     steps_after: list[PathStep] = field(default_factory=list)
+    client: str = ""  # where the steps begin, if the stages begin elsewhere
 
     @property
     def steps(self) -> list[PathStep]:

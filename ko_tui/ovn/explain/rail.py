@@ -67,6 +67,11 @@ class Rail(Struct, frozen=True):
             decisive = self._stopping_stage()
         return decisive if decisive is not None else self._first_rewrite()
 
+    def deciding_step(self) -> PathStep | None:
+        """Return the part outside of OVN that loses the packet or may lose it, unless a stage stops it."""
+        losses = (step for step in self.trace.steps if step.kind in ("drop", "doubt"))
+        return next(losses, None) if self._stopping_stage() is None else None
+
     def register_setters(self) -> list[int]:
         """Return the bookkeeping stages of the path that give a register a value, other than the tier of ACLs."""
         details = (index for index in self.path if self._weight(index) is Weight.DETAIL)

@@ -190,15 +190,16 @@ def deciding_flow(outcome: Outcome | None) -> str:
     flow = outcome.decided
     if flow is None or flow.no_match or flow.priority is None:
         return ""
+    match = tr("any packet") if flow.match == "1" else flow.match
     if flow.uuid:
         text = tr(
             "Deciding flow: {match}, priority {priority}, uuid {uuid}.",
-            match=flow.match,
+            match=match,
             priority=flow.priority,
             uuid=flow.uuid,
         )
     else:
-        text = tr("Deciding flow: {match}, priority {priority}.", match=flow.match, priority=flow.priority)
+        text = tr("Deciding flow: {match}, priority {priority}.", match=match, priority=flow.priority)
     purpose = purpose_of(flow)
     return (
         tr('{text} In Kube-OVN, this priority means "{purpose}".', text=text, purpose=purpose)

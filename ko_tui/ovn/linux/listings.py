@@ -1,4 +1,4 @@
-"""Parse the neighbours, sockets, device settings, virtual servers and nftables tables of a kernel."""
+"""Parse the neighbours, sockets, device settings, IPsec policies, virtual servers and nftables tables of a kernel."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ import struct
 from itertools import pairwise
 from typing import NamedTuple
 
-from ko_tui.ovn.addresses import parse_address
+from ko_tui.ovn.addresses import in_networks, parse_address
+from ko_tui.ovn.linux.packet import KernelPacket
 
 _NFT_FAMILIES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}  # NFPROTO_*
 _NFT_NEW_TABLE = 0x0A00
@@ -73,6 +74,22 @@ def parse_netconf(text: str) -> dict[str, dict[str, str]]:
     """Return the settings of each device, and of ``all``, in the output of ``ip netconf``."""
     lines = (words for words in map(str.split, text.splitlines()) if len(words) > 1)
     return {words[1]: dict(pairwise(words[2:])) for words in lines}
+
+
+def matching_xfrm_policies(text: str, packet: KernelPacket, direction: str) -> list[str]:
+    """Return the policies in the output of ``ip xfrm policy`` that select a packet, each as one line."""
+    own = {"dir": direction, "proto": packet.protocol, "sport": packet.source_port, "dport": packet.port}
+    policies = []
+    for line in text.replace("\n\t", " ").splitlines():
+        selector = dict(pairwise(line.partition(" tmpl ")[0].replace("ipv6-icmp", "icmp").split()))
+        if (
+            {"src", "dst", "dir"} <= selector.keys()
+            and in_networks(packet.source, selector["src"])
+            and in_networks(packet.destination, selector["dst"])
+            and all(selector.get(name) in (None, str(value)) for name, value in own.items())
+        ):
+            policies.append(" ".join(line.split()))
+    return policies
 
 
 def parse_virtual_servers(text: str) -> dict[tuple[str, str], list[str]]:

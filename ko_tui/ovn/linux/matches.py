@@ -10,6 +10,7 @@ from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.linux.packet import KernelPacket, has_mark, in_range
 
 _ECHO_TYPES = {(4, False): "8", (4, True): "0", (6, False): "128", (6, True): "129"}
+_ND_TYPES = {(6, False): "135", (6, True): "136"}
 # These count, remember or configure another condition.
 _ALWAYS = {
     "--nfacct-name",
@@ -105,11 +106,13 @@ def _has_state(packet: KernelPacket, value: str) -> bool:
 
 def _has_flags(packet: KernelPacket, value: str) -> bool:
     examined, wanted = (set(flags.split(",")) - {"NONE"} for flags in value.split())
-    return ({"SYN", "ACK"} if packet.is_reply else {"SYN"}) & examined == wanted
+    opening = {"SYN", "ACK"} if packet.is_reply else {"SYN"}
+    return ({"ACK"} if packet.phase == "ack" else opening) & examined == wanted
 
 
 def _has_icmp_type(packet: KernelPacket, value: str) -> bool:
-    return value.removesuffix("/0") in ("any", _ECHO_TYPES[packet.family, packet.is_reply])
+    types = _ND_TYPES if packet.phase == "nd" else _ECHO_TYPES
+    return value.removesuffix("/0") in ("any", types[packet.family, packet.is_reply])
 
 
 def _has_original_destination(packet: KernelPacket, value: str) -> bool:
@@ -121,7 +124,7 @@ def _is_between(address: str, value: str) -> bool:
     return low <= int(ip_address(address)) <= high
 
 
-_OF_PACKET: Mapping[str, Callable[[KernelPacket, str], bool]] = {
+_OF_PACKET: Mapping[str, Callable[[KernelPacket, str], bool | None]] = {
     "-s": lambda packet, value: in_networks(packet.source, value),
     "-d": lambda packet, value: in_networks(packet.destination, value),
     "-p": lambda packet, value: value.removeprefix("ipv6-") in (packet.protocol, "all"),
@@ -136,6 +139,7 @@ _OF_PACKET: Mapping[str, Callable[[KernelPacket, str], bool]] = {
     "--dports": lambda packet, value: in_range(packet.port, value),
     "--ports": lambda packet, value: in_range(packet.port, value) or in_range(packet.source_port, value),
     "--pkt-type": lambda _packet, value: value == "unicast",
+    "--hl-eq": lambda packet, value: value == "255" if packet.phase == "nd" else None,
     "--mark": has_mark,
     "--state": _has_state,
     "--ctstate": _has_state,

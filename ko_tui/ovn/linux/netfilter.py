@@ -50,6 +50,10 @@ class Table:
         """Return the rules of a chain; None if the table does not have it."""
         return read_rules("\n".join(self.lines.get(name, ()))) if name in self.policies else None
 
+    def unused_chains(self) -> set[str]:
+        """Return the chains with rules that no rule jumps to. That includes the built-in ones."""
+        return self.lines.keys() - {line.split()[-1] for lines in self.lines.values() for line in lines}
+
 
 def parse_tables(text: str) -> list[Table]:
     """Return the tables in the output of iptables-save. With both variants of iptables, a name can occur twice."""
@@ -86,6 +90,7 @@ class Traversal:
         self._lookups = lookups
         self._decisions: list[Decision] = []
         self.undecided: list[NatRule] = []
+        self.notrack_rules: list[NatRule] = []
 
     def run(self, hook: str, packet: KernelPacket, policy: str = "ACCEPT") -> list[Decision]:
         """Return the distinct results of a built-in chain, in the order of their rules."""
@@ -136,6 +141,7 @@ class Traversal:
             value, mask = split_mark(rule.matches.get("--set-xmark", "0/0"))
             yield replace(packet, mark=packet.mark & ~mask ^ value)
         elif rule.target in ("NOTRACK", "CT"):
+            self.notrack_rules.append(rule)
             yield replace(packet, state="UNTRACKED")
         elif jumps and (rules := self._chains(rule.target)) is not None:
             yield from self._pass_chain(rules, packet, jumps - 1)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from msgspec import Struct
 
 from ko_tui.ovn.packet import with_port
@@ -25,6 +27,9 @@ class KernelPacket(Struct, frozen=True):
     in_interface: str = ""
     state: str = "NEW"
     is_reply: bool = False
+    phase: Literal["nd", "open", "ack"] = (
+        "open"  # ND comes before the request, and the ACK of TCP after the reply
+    )
 
     @property
     def family(self) -> int:

@@ -33,6 +33,7 @@ class OuterHeader(Struct, frozen=True):
     dst: str
     key: str
     option: str = ""
+    mac: str = ""  # of the next hop; only the userspace datapath sets it
 
 
 class SentPacket(Struct, frozen=True):
@@ -89,7 +90,8 @@ def read_tunnel(action: str) -> OuterHeader:
         addresses = (source[1] if source else "", target[1] if target else "")
     else:
         addresses = (outer[1], outer[2])
-    return OuterHeader(*addresses, key[1] if key else "0", option[1] if option else "")
+    mac = "".join(re.findall(r"\beth\(dst=([0-9a-f:]+)", action))
+    return OuterHeader(*addresses, key[1] if key else "0", option[1] if option else "", mac)
 
 
 def _change(fields: dict[str, str], group: str, text: str) -> None:

@@ -156,6 +156,8 @@ def _endpoint(sign: Piece, name: str, address: str, tone: Tone) -> Line:
 
 
 def _sender(rail: Rail, index: int) -> tuple[Line, Piece]:
+    if client := rail.trace.client:
+        return _endpoint((glyphs().filled, "strong"), client, client, "strong"), ("", "")
     stage = rail.stages[index]
     hops = rail.trace.hops
     name = hops[0].label if hops and hops[0].label else tr("unknown sender")

@@ -9,7 +9,7 @@ from rich.cells import cell_len
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import PathPart, PathStep, StepKind
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
-from ko_tui.render.lines import Line, Piece, padded
+from ko_tui.render.lines import Line, Piece, padded, text_lines
 from ko_tui.util.escaping import one_line
 
 _PARTS: Mapping[PathPart, str] = {
@@ -45,3 +45,15 @@ def step_lines(steps: Sequence[PathStep]) -> Iterator[Line]:
         sign, part, text = step_pieces(step)
         place = f"{one_line(step.place)}: " if step.place else ""
         yield [(" ", ""), sign, (f" {padded(part, cells)}  ", "name"), (place, "dim"), text]
+
+
+def step_title(step: PathStep) -> str:
+    """Return the part and the place of a step."""
+    return f" {glyphs().dot} ".join(filter(None, (tr(_PARTS[step.part]), one_line(step.place))))
+
+
+def step_card(step: PathStep, next_steps: Sequence[str]) -> list[Line]:
+    """Return the whole text of a step. One that loses the packet also has the trace's ``next_steps``."""
+    _, _, text = step_pieces(step)
+    advice = next_steps if step.kind in ("drop", "doubt") else ()
+    return [[text], *text_lines(*(f"{glyphs().arrow} {line}" for line in advice))]

@@ -99,6 +99,8 @@ def flow_age(explained: ExplainedTrace) -> str:
 
 def entry_point_lines(result: TraceResult) -> list[Line]:
     """Return where a packet from outside or from a NAT gateway enters OVN, and what translated it before."""
+    if any(step.kind == "drop" for step in result.flows.steps_before):
+        return []
     reasons = (reason for part in result.parts for reason in part.plan.reasons)
     return text_lines(*(reason.why for reason in reasons if reason.field == "way in"))
 

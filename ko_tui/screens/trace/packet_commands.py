@@ -13,7 +13,7 @@ from ko_tui.backend.commands.follow.packets import (
 from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_reply
 from ko_tui.i18n import tr
-from ko_tui.render.lines import Line
+from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
 from ko_tui.screens.command_prompt import open_command_prompt
 from ko_tui.screens.confirmation import check_write_mode, confirm_change
@@ -84,6 +84,10 @@ class PacketCommands:
             screen.app.push_screen(
                 make_screen("repairs", screen.mode, result.repairs, render(), render(unfolded=True))
             )
+        elif result.works and screen.result.works is False:  # the cause is outside of the logical flows
+            whole = screen.result.whole
+            cause = text_lines(whole.headline, *whole.cause.splitlines(), tone="bad")
+            screen.show_text(tr("Repairs"), lines=[*cause, *text_lines(*whole.next_steps)])
         else:
             screen.show_text(tr("Repairs"), lines=render())
 

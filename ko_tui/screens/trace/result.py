@@ -21,6 +21,7 @@ from ko_tui.render.trace import export
 from ko_tui.render.trace.comparison import describe_retrace
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stages import stage_lines
+from ko_tui.render.trace.steps import step_card, step_title
 from ko_tui.render.trace.why_not import stage_why_not_lines
 from ko_tui.screens.demo_guide import note_trace
 from ko_tui.screens.flows.datapath_links import datapath_object
@@ -155,7 +156,7 @@ class TraceScreen(VerdictScreen):
             self.add_return_path(self._show_completed)
 
     def _show_completed(self, before: TraceResult) -> None:
-        """Add the rows outside of OVN. The cursor stays, unless a kernel sends another packet than was traced."""
+        """Add the rows outside of OVN. The stages stay, unless a kernel sends another packet than was traced."""
         rail = make_rail(self.result.whole)
         if self.result.flows.trace is not before.flows.trace:
             self.trace_view.show(rail)
@@ -203,7 +204,9 @@ class TraceScreen(VerdictScreen):
 
     def activate_line(self) -> None:
         """Show the selected stage in full."""
-        if (stage := self.stages.current) is not None:
+        if step := self.stages.current_step:
+            self.show_text(step_title(step), lines=step_card(step, self.result.whole.next_steps))
+        elif (stage := self.stages.current) is not None:
             rail = self.stages.rail
             trace = replace(rail.trace, stages=list(rail.stages), outcomes=rail.ending.outcomes)
             self.show_text(stage.stage.name, lines=stage_lines(trace, self.stages.current_number))
@@ -257,7 +260,7 @@ class TraceScreen(VerdictScreen):
 
     def action_why_not(self) -> None:
         """Show which flows of the selected stage nearly matched."""
-        if self.stages.current is None or self.stages.current.assumed:
+        if self.stages.current is None or self.stages.current.assumed or self.stages.current_step:
             self.notices.show(tr("Select a stage that the packet is known to reach."))
             return
         result = self.result
@@ -285,7 +288,7 @@ class TraceScreen(VerdictScreen):
 
     def action_logical(self) -> None:
         stage = self.stages.current
-        if stage is None or not stage.stage.uuid:
+        if stage is None or not stage.stage.uuid or self.stages.current_step:
             self.notices.warn(tr("No flow matched here."))
         elif self._check_stage_is_here():
             open_traced_flows(self, stage, self.stages.rail.stages)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from ko_tui.backend.access.source import ExecResult, NotInSnapshotError
 from ko_tui.backend.model.state.clock import cluster_now
-from ko_tui.backend.network.nodes import conditions, daemons, devices, logs, registration, tunnels
+from ko_tui.backend.network.nodes import conditions, daemons, devices, kernel, logs, registration, tunnels
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
@@ -126,7 +127,19 @@ def log_errors(cluster: ChangedCluster, minutes: Sequence[int], ready_minutes: i
     cluster.set_log(pod.name, "".join(f"{time} {time}|00001|{text}\n" for time in times for text in texts))
 
 
+def use_real_rules(cluster: ChangedCluster, flushed: str = "", forwarding: str = "on") -> None:
+    """Give the node the iptables rules of a real one, without those of the chain ``flushed``."""
+    lines = (Path(__file__).parents[2] / "fixtures/real/node/iptables-save.txt").read_text().splitlines()
+    cluster.edit_output(
+        NODE, "nft-save", lambda _: "\n".join(line for line in lines if f"-A {flushed} " not in line)
+    )
+    cluster.edit_output(NODE, "netconf", lambda _: f"inet ovn0 forwarding {forwarding}")
+
+
 EXAMPLES = [
+    Example(kernel.NoForwarding, NODE, partial(use_real_rules, forwarding="off")),
+    Example(kernel.NoNatRules, NODE, partial(use_real_rules, flushed="OVN-POSTROUTING")),
+    Example(kernel.NoProxyRules, NODE, partial(use_real_rules, flushed="KUBE-NODEPORTS")),
     Example(logs.KeepsLogging, NODE, partial(log_errors, minutes=(3, 2, 1))),
     Example(logs.LoggedEarlier, NODE, partial(log_errors, minutes=(50, 40, 30))),
     Example(conditions.NotReady, NODE, _condition("Ready", "Unknown"), *_TO_POD),

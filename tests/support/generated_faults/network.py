@@ -101,7 +101,9 @@ def _service_rules(service: Service) -> Iterator[str]:
     yield f"-N {chain}"
     yield f"-A KUBE-SERVICES -d {service.ips[0]} {match} --dport {port.port} -j {chain}"
     if service.name == WEB.name:
-        yield f"-A KUBE-NODEPORTS {match} --dport {NODE_PORT} -j {chain}"
+        yield f"-N KUBE-EXT-{name}"
+        yield f"-A KUBE-NODEPORTS {match} --dport {NODE_PORT} -j KUBE-EXT-{name}"
+        yield f"-A KUBE-EXT-{name} -j {chain}"
     yield f"-A {chain} -j KUBE-MARK-MASQ"
     for index, key in enumerate(service.backends):
         left, endpoint = len(service.backends) - index, f"KUBE-SEP-{name}{index}"

@@ -19,6 +19,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import all_node_names
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
+from ko_tui.backend.network.nodes.kernel import NodeKernel, check_kernel
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.backend.network.ports import binding, rows
 from ko_tui.backend.paths.reach.reachability import reach
@@ -26,7 +27,7 @@ from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
-from tests.support.examples.nodes import NODE, log_errors
+from tests.support.examples.nodes import NODE, log_errors, use_real_rules
 from tests.support.followed_paths import way
 from tests.support.problem_examples import subclasses_in_network
 from tests.unit.network.questions import (
@@ -238,6 +239,18 @@ def test_follow_takes_no_doubt_for_the_cause(
     make(cluster, problem)
     predicted = predict_drop(cluster.session, way(cluster.session, FROM_POD), Cancel())
     assert (predicted and predicted.key) == (problem.key if is_cause else None)
+
+
+def test_short_burst_of_log_lines_is_soon_only_a_note(cluster: ChangedCluster) -> None:
+    log_errors(cluster, (3, 3, 3))
+    assert [problem.key for problem in check_logs(Model(cluster.session), NodeLogs(NODE, NODE))] == [
+        "log.earlier"
+    ]
+
+
+def test_rules_of_a_real_node_have_no_problem(cluster: ChangedCluster) -> None:
+    use_real_rules(cluster)
+    assert check_kernel(Model(cluster.session), NodeKernel(NODE, NODE)) == []
 
 
 @pytest.mark.parametrize(

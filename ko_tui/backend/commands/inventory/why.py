@@ -112,8 +112,18 @@ class Why(Query[WhyResult], frozen=True):
             return replace(owners, ok=None)
         if endpoint.kind == "node":
             return _diagnose(cluster, "node", endpoint.name, cancel, frontend)
-        with frontend.interruptible(tr("stopping")):
-            return replace(report_result(explain_network(cluster, endpoint, cancel)), has_steps=True)
+        return _explain_pod(cluster, endpoint, cancel, frontend)
+
+
+def _explain_pod(cluster: Cluster, nic: Endpoint, cancel: Cancel, frontend: Frontend) -> ReportResult:
+    with frontend.interruptible(tr("stopping")):
+        result = report_result(explain_network(cluster, nic, cancel))
+    if result.ok and cluster.live and nic.lsp:
+        command = cluster.options.command_line("why", nic.key, "DESTINATION")
+        frontend.note(
+            tr("firewalls and OpenFlow are checked only for a connection: {command}", command=command)
+        )
+    return replace(result, has_steps=True)
 
 
 def _other_kind(cluster: Cluster, alias: str, name: str, cancel: Cancel, frontend: Frontend) -> ReportResult:

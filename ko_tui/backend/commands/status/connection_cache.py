@@ -32,6 +32,7 @@ from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.raft_state import are_all_down
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.nodes.kernel import NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
@@ -169,7 +170,7 @@ def _current(
     problems = [
         problem
         for problem in (health.checked.problems if health else ())
-        if not isinstance(problem.subject, PlaneSubject | NodeLogs)
+        if not isinstance(problem.subject, PlaneSubject | NodeLogs | NodeKernel)
     ]
     if is_unchanged and not doubts(cluster) and problems == last.problems and endpoints == last.endpoints:
         return replace(last, confirmed_at=confirmed_at, endpoints=endpoints, pause_until=now() + pause)

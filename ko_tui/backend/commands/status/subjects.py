@@ -45,6 +45,7 @@ from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.nat import GATEWAYS
+from ko_tui.backend.network.nodes.kernel import IPTABLES, NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -59,7 +60,7 @@ _PARTS = {
     "Node": NODE_CONDITIONS,
     OPEN_VSWITCH: TUNNELS,
     INSIDE_PODS: INSIDE_PODS,
-    **{source: source for source in (*PLANE_SOURCES, "logs", PINGER)},
+    **{source: source for source in (*PLANE_SOURCES, "logs", IPTABLES, PINGER)},
     **dict.fromkeys(("Service", "EndpointSlice", "Service_Monitor"), LOAD_BALANCERS),
     **OBJECT_SOURCES,
 }
@@ -101,7 +102,7 @@ def check_scope(model: Model, scope: StatusScope) -> CheckResult:
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    subjects += (NodeLogs(node, node) for node in nodes)
+    subjects += (kind(node, node) for node in nodes for kind in (NodeLogs, NodeKernel))
     result = check_subjects(model, subjects, types=(*CONTROL_PLANE, *TOPOLOGY, *AUDITS))
     return replace(
         result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]

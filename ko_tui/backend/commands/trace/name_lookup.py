@@ -37,12 +37,16 @@ def with_name_lookup(
     client = result.plan.client
     lookup = read_or(None, _trace_lookup, cluster, client, complete)
     if lookup is None or lookup.works is None or lookup.whole.verdict is Verdict.LEFT:
+        if result.is_end_to_end:
+            return _without_lookup(result)
         frontend.note(tr(NOT_CHECKED))
         return result
     server = lookup.plan.request.destination
     text = f"{lookup.plan.dialled}: {tr('reachable') if lookup.works else lookup.whole.headline}"
     step = PathStep("dns", client.key, text, "plain" if lookup.works else "drop")
-    result = replace(result, flows=replace(result.flows, steps_before=[step, *result.flows.steps_before]))
+    if lookup.works and result.is_end_to_end and not lookup.is_end_to_end:
+        return _without_lookup(result)
+    result = _with_step(result, step)
     if lookup.works:
         return result
     title = tr("The address is reachable, but {pod} cannot reach DNS.", pod=client.key)
@@ -55,6 +59,18 @@ def with_name_lookup(
     diagnosis = replace(result.packet_diagnosis, next_steps=(NextStep("dns_lookup", advice),))
     finding = verdict_finding("dns_lookup", Verdict.PARTLY, title, advice)
     return replace(result, packet_diagnosis=diagnosis, is_end_to_end=False).with_verdict(finding)
+
+
+def _with_step(result: TraceResult, step: PathStep) -> TraceResult:
+    return replace(result, flows=replace(result.flows, steps_before=[step, *result.flows.steps_before]))
+
+
+def _without_lookup(result: TraceResult) -> TraceResult:
+    """Limit the verdict on a whole connection to its address."""
+    step = PathStep("dns", result.plan.client.key, tr("not read up to the name server"), "unread")
+    title = tr("The address is reachable. The DNS lookup is not verified.")
+    finding = verdict_finding("delivered", Verdict.DELIVERED, title)
+    return replace(_with_step(result, step), is_end_to_end=False).with_verdict(finding)
 
 
 def _trace_lookup(

@@ -24,7 +24,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import TIMEOUT, all_node_names, controller_status
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.state.clock import cluster_now, seconds_since
 from ko_tui.backend.model.state.daemon_logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import KoError, PolicyRefusal
@@ -33,6 +33,7 @@ from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages
 from ko_tui.util.escaping import utc_time
 
 RECENT_SECONDS = 600.0  # a message that was last logged before that is only a note
+QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
 MIN_REPEATS = 3
 LOG_AGE = 30.0  # seconds for which a log is cached
 _VSWITCHD_LOG = "/var/log/openvswitch/ovs-vswitchd.log"  # it is not in the log of any container
@@ -76,7 +77,7 @@ class LoggedEarlier(KeepsLogging, frozen=True):
     severity = Severity.INFO
     title = N_("Node {node} repeated a critical message in the last hour")
     many = N_("{count} nodes repeated a critical message in the last hour, including {node}")
-    effect = N_("Not logged in the last 10 minutes. {means}")
+    effect = N_("It is no longer logged. {means}")
 
 
 def node_messages(cluster: Cluster, node: str, max_age: float = LOG_AGE) -> list[LogMessage]:
@@ -141,7 +142,6 @@ def _repeated(model: Model, node: str) -> Sequence[Problem]:
         messages = node_messages(model.cluster, node, max(model.node_max_age(node, LOG_AGE), LOG_AGE))
     except (NotInSnapshotError, ComponentNotFoundError, ForbiddenError):
         return []  # logs are optional, and a missing pod is a problem of its own
-    recent = utc_time(cluster_now(model.cluster) - RECENT_SECONDS)
     problems = []
     for message in messages:
         if message.key and message.weight == "bad" and message.count >= MIN_REPEATS:
@@ -151,8 +151,24 @@ def _repeated(model: Model, node: str) -> Sequence[Problem]:
                 time=message.last[11:],
                 text=message.text[:MAX_QUOTED],
             )
-            variant = KeepsLogging if message.last > recent else LoggedEarlier
+            variant = KeepsLogging if _continues(model.cluster, message) else LoggedEarlier
             problems.append(
-                variant(NodeLogs(node, node), message.key, seen, message.meaning, message.next_step)
+                variant(NodeLogs(node, node), message.key, seen, message.meaning, _advice(node, message))
             )
     return problems
+
+
+def _continues(cluster: Cluster, message: LogMessage) -> bool:
+    """Return whether the silence after a message is shorter than twice the time for which it was repeated."""
+    try:
+        first, last = (seconds_since(cluster, f"{time[:19]}Z") for time in (message.first, message.last))
+    except ValueError:
+        return False
+    return last < min(RECENT_SECONDS, max(QUIET_SECONDS, 2 * (first - last)))
+
+
+def _advice(node: str, message: LogMessage) -> str:
+    """Return the advice of the catalogue, unless that leads back to the command that shows this problem."""
+    if message.next_step.endswith("ko-tui status"):
+        return tr("Test the node with real packets: ko-tui diagnose node {node}", node=node)
+    return message.next_step

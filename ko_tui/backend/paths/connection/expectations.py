@@ -27,6 +27,7 @@ def check_translated(kernel: Kernel, routed: Routed, destination: Endpoint) -> N
         service, _ = service_at_node_port(cluster, packet.protocol, packet.port) or (None, 0)
     if service is not None and packet.port:
         _require_all_rules(kernel)
+        _require_conntrack(kernel)
         raise faults.NO_PROXY_RULE.at(kernel.place, target=packet.target, service=service.title)
 
 
@@ -43,6 +44,7 @@ def check_exit(kernel: Kernel, routed: Routed, client: Endpoint) -> None:
     keeps_pod_address = client.kind != "node" and packet.source in client.ips
     if keeps_pod_address and not subnets and has_nat_outgoing(model, client.switch):
         _require_all_rules(kernel)
+        _require_conntrack(kernel)
         raise faults.NO_MASQUERADE.at(kernel.place, address=packet.source, subnet=client.switch)
 
 
@@ -52,3 +54,9 @@ def _require_all_rules(kernel: Kernel) -> None:
         raise PathEnds
     if installed_proxy(kernel.stack.model.cluster) is ServiceProxy.CILIUM:
         raise PathEnds(PathStep("nat", kernel.place, tr("the eBPF maps of Cilium were not read"), "unread"))
+
+
+def _require_conntrack(kernel: Kernel) -> None:
+    if rules := kernel.firewall.notrack_rules:
+        iptables = "ip6tables" if kernel.stack.family == 6 else "iptables"
+        raise faults.NOT_TRACKED.at(kernel.place, rule=rules[0].text, iptables=iptables, table="raw")

@@ -30,6 +30,7 @@ class Fault(NamedTuple):
         return PathEnds.by(self.part, place, tr(self.brief, **values), finding)
 
 
+AFTER_SYN = N_("The SYN and its reply pass, but not the ACK.")
 _LIST_ROUTES = N_("List the routes in {place}: ip -{family} rule; ip -{family} route show table all")
 _LIST_RULES = N_("List the rules in {place}: {iptables}-save -c -t {table}")
 _LIST_SOCKETS = N_("List the sockets in {place}: ss -lntup")
@@ -179,6 +180,43 @@ NO_MASQUERADE = Fault(
     N_("no rule translates {address}"),
     N_("{place} sends it out with the pod's address {address}, although subnet {subnet} has natOutgoing."),
     N_("kube-ovn-cni writes the missing iptables rules. Check it on that node: ko-tui why {place}"),
+)
+NOT_TRACKED = Fault(
+    "kernel.not_tracked",
+    "nat",
+    N_("skipped without conntrack"),
+    N_("{place} does not translate it, because a rule turns off conntrack: {rule}"),
+    _LIST_RULES,
+)
+FOREIGN_SOURCE = Fault(
+    "kernel.foreign_source",
+    "nat",
+    N_("{address} is not its address"),
+    N_("{place} sends it out with the source address {address}, which it does not have."),
+    N_("Check that the physical network routes {address} to {place}."),
+    Verdict.UNKNOWN,
+)
+XFRM_BLOCKS = Fault(
+    "kernel.xfrm",
+    "firewall",
+    N_("blocked by an IPsec policy"),
+    N_("Blocked by an IPsec policy in {place}: {rule}"),
+    N_("List the policies in {place}: ip xfrm policy"),
+)
+LOW_TTL = Fault(
+    "kernel.low_ttl",
+    "route",
+    N_("TTL {ttl} expires"),
+    N_("The TTL expires in a router: net.ipv4.ip_default_ttl is {ttl} in {place}."),
+    N_("Check in {place}: sysctl net.ipv4.ip_default_ttl"),
+)
+TUNNEL_NEIGHBOUR = Fault(
+    "tunnel_neighbour",
+    "neighbour",
+    WRONG_NEIGHBOUR.brief,
+    N_("Open vSwitch on {node} sends tunnel packets for {address} to the MAC address {mac}, not {expected}."),
+    N_("List its neighbours: kubectl ko appctl {node} tnl/neigh/show"),
+    Verdict.UNKNOWN,  # it may be that of an ARP proxy
 )
 NO_LISTENER = Fault(
     "kernel.no_listener",

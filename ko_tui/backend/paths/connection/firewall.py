@@ -4,20 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from msgspec import Struct
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.model.stack import Stack
 from ko_tui.backend.paths.connection import faults
-from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
+from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import PathStep
+from ko_tui.ovn.linux.listings import matching_xfrm_policies
 from ko_tui.ovn.linux.netfilter import DROPS, TRANSLATIONS, Decision, Table, Traversal
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.nat_rules import NatRule
-from ko_tui.ovn.packet import is_address, split_port
+from ko_tui.ovn.packet import is_address, solicited_node, split_port
 
 _USUAL_CHAINS = ("KUBE-", "OVN-", "CNI-")
+_OTHER_XFRM_SELECTORS = ("mark", "dev", "if_id", "type")
 
 
 class Firewall(Struct, frozen=True):
@@ -26,13 +28,40 @@ class Firewall(Struct, frozen=True):
     stack: Stack
     place: str
     record: PathRecord
+    notrack_rules: list[NatRule] = field(default_factory=list)  # that have matched
+    _requests: list[tuple[Table, str, KernelPacket]] = field(default_factory=list)  # with their hooks
 
     def filter(self, hook: str, packet: KernelPacket, *tables: str) -> KernelPacket:
         """Return a packet after a built-in chain of some tables, with the marks that it gets there."""
         for name in tables:
             for table in self.stack.tables(name):
+                if packet.protocol == "tcp" and not packet.is_reply:
+                    self._requests.append((table, hook, packet))
                 packet = self._decide(table, hook, packet).packet
         return packet
+
+    def filter_ack(self) -> None:
+        """Pass the ACK that completes a TCP handshake through the chains that its SYN has passed."""
+        for table, hook, request in self._requests:
+            state = "ESTABLISHED" if request.state == "NEW" else request.state
+            self._decide(table, hook, replace(request, state=state, phase="ack"))
+
+    def filter_discovery(self, source: str, neighbour: str, device: str) -> None:
+        """Pass a neighbour solicitation and its reply. Unlike ARP, they meet the rules."""
+        request = KernelPacket(source, solicited_node(neighbour), "icmp", 0, state="UNTRACKED", phase="nd")
+        reply = replace(request, source=neighbour, destination=source, in_interface=device, is_reply=True)
+        with noting(tr("IPv6 needs ICMPv6 for neighbour discovery.")):
+            self.filter("OUTPUT", replace(request, interface=device), "raw", "mangle", "filter")
+            self.filter("INPUT", self.filter("PREROUTING", reply, "raw", "mangle"), "mangle", "filter")
+
+    def check_xfrm(self, packet: KernelPacket, direction: str) -> None:
+        """Apply an IPsec policy that only blocks. Any other counts as not read."""
+        policies = matching_xfrm_policies(self.stack.xfrm_policies(), packet, direction)
+        for policy in policies:
+            words = set(policy.split())
+            if len(policies) == 1 and "block" in words and words.isdisjoint(_OTHER_XFRM_SELECTORS):
+                raise faults.XFRM_BLOCKS.at(self.place, rule=policy)
+            self.record.add("firewall", self.place, tr("IPsec policies not evaluated"), "unread")
 
     def translate(self, hook: str, packet: KernelPacket, own_address: str = "") -> KernelPacket:
         """Return a request after a built-in chain of the table nat. MASQUERADE and REDIRECT use ``own_address``."""
@@ -90,6 +119,7 @@ class Firewall(Struct, frozen=True):
             raise self._unread(tr("nftables table {names} not read", names=table.name))
         traversal = Traversal(table.chain, self.stack)
         decisions = traversal.run(hook, packet, table.policies.get(hook, "ACCEPT"))
+        self.notrack_rules.extend(traversal.notrack_rules)
         self._check_drops(table, decisions, traversal.undecided)
         rules = [decision.rule for decision in decisions if decision.rule]
         unknown = [rule for rule in rules if rule.target not in (*TRANSLATIONS, "REDIRECT")]

@@ -107,6 +107,13 @@ class Hosts:
                 self._by_name[name] = self._read(name, nic)
         return self._by_name[name]
 
+    def pass_ack(self) -> None:
+        """Pass the third packet of a TCP connection through each firewall. Raises PathEnds."""
+        for host in self._by_name.values():
+            if host.kernel:
+                with reading("firewall", host.name):
+                    host.kernel.firewall.filter_ack()
+
     def _read(self, name: str, nic: Endpoint) -> Host:
         stack = stack_of(self._model, nic, self._packet.family)
         if stack is None:

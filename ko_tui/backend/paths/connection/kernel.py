@@ -43,7 +43,7 @@ class Kernel:
         self.place = place
         self._record = record
         self._has_nat = has_nat
-        self._firewall = Firewall(stack, place, record)
+        self.firewall = Firewall(stack, place, record)
         self._replies: dict[KernelPacket, KernelPacket] = {}  # conntrack: as they arrive -> as they leave
 
     def send(self, packet: KernelPacket) -> Routed:
@@ -54,17 +54,17 @@ class Kernel:
         sent = packet
         route = self._route(packet)
         packet = replace(packet, interface=_device(route), state=self._state(sent))
-        packet = self._firewall.filter("OUTPUT", packet, "raw", "mangle")
+        packet = self.firewall.filter("OUTPUT", packet, "raw", "mangle")
         packet = self._balance(self._change_destination("OUTPUT", packet, _LOOPBACK[packet.family]))
         route = self._route(packet)
-        return self._leave(sent, self._firewall.filter("OUTPUT", packet, "filter"), route)
+        return self._leave(sent, self.firewall.filter("OUTPUT", packet, "filter"), route)
 
     def receive(self, received: KernelPacket, device: str) -> Routed:
         """Return where a packet goes that arrives on a device."""
         self._note_nftables()
         pass_device(self.stack, self.place, device, "ingress", self._record)
         packet = replace(received, in_interface=device, state=self._state(received))
-        packet = self._firewall.filter("PREROUTING", packet, "raw", "mangle")
+        packet = self.firewall.filter("PREROUTING", packet, "raw", "mangle")
         if device != "lo":
             own_address = self._address_on(device, packet.source)
             packet = self._change_destination("PREROUTING", packet, own_address)
@@ -73,7 +73,8 @@ class Kernel:
         if route.type == "local":
             return self._deliver(received, packet, route)
         self._check_forwarding(packet)
-        packet = self._firewall.filter("FORWARD", replace(packet, interface=route.device), "mangle", "filter")
+        self.firewall.check_xfrm(packet, "fwd")
+        packet = self.firewall.filter("FORWARD", replace(packet, interface=route.device), "mangle", "filter")
         return self._leave(received, packet, route)
 
     def receive_from_network(self, packet: KernelPacket, address: str) -> Routed:
@@ -87,13 +88,15 @@ class Kernel:
         return self.receive(packet, next(own, back.device))
 
     def _deliver(self, received: KernelPacket, packet: KernelPacket, route: Route) -> Routed:
-        packet = self._firewall.filter("INPUT", packet, "mangle", "filter")
+        packet = self.firewall.filter("INPUT", packet, "mangle", "filter")
         balanced = self._balance(packet)
         if balanced is packet:
+            if packet.in_interface != "lo":
+                self.firewall.check_xfrm(packet, "in")
             return Routed(self._track(received, packet), route)
         packet = replace(balanced, in_interface="")
         route = self._route(packet)
-        packet = self._firewall.filter("OUTPUT", replace(packet, interface=_device(route)), "filter")
+        packet = self.firewall.filter("OUTPUT", replace(packet, interface=_device(route)), "filter")
         return self._leave(received, packet, route)
 
     def _leave(self, original: KernelPacket, packet: KernelPacket, route: Route) -> Routed:
@@ -101,12 +104,17 @@ class Kernel:
         hop = route.gateway or packet.destination
         via = f" via {route.gateway}" if route.gateway else ""
         self._record.add("route", self.place, f"dev {device}{via} src {packet.source}")
-        packet = self._firewall.filter("POSTROUTING", replace(packet, interface=device), "mangle")
+        packet = self.firewall.filter("POSTROUTING", replace(packet, interface=device), "mangle")
         if self._has_nat and not packet.is_reply:
-            packet = self._firewall.translate("POSTROUTING", packet, self._address_on(route.device, hop))
+            packet = self.firewall.translate("POSTROUTING", packet, self._address_on(route.device, hop))
         packet = self._track(original, packet).headers()
         pass_device(self.stack, self.place, device, "egress", self._record)
-        return self.receive(packet, "lo") if route.type == "local" else Routed(packet, route)
+        if route.type == "local":
+            return self.receive(packet, "lo")
+        self.firewall.check_xfrm(packet, "out")
+        if packet.family == 6 and not self.stack.neighbour(hop, device).mac:
+            self.firewall.filter_discovery(self._address_on(device, hop), hop, device)
+        return Routed(packet, route)
 
     def _state(self, packet: KernelPacket) -> str:
         if packet in self._replies or packet in self._replies.values():
@@ -127,10 +135,10 @@ class Kernel:
         if packet.state == "ESTABLISHED":
             restored = self._replies.get(packet.headers(), packet)
             return replace(packet, destination=restored.destination, port=restored.port)
-        return self._firewall.translate(hook, packet, own_address) if self._has_nat else packet
+        return self.firewall.translate(hook, packet, own_address) if self._has_nat else packet
 
     def _balance(self, packet: KernelPacket) -> KernelPacket:
-        return self._firewall.balance(packet) if self._has_nat and not packet.is_reply else packet
+        return self.firewall.balance(packet) if self._has_nat and not packet.is_reply else packet
 
     def _route(self, packet: KernelPacket) -> Route:
         route = self.stack.route(packet)

@@ -12,6 +12,7 @@ from ko_tui.backend.paths.connection.hosts import Host
 from ko_tui.backend.paths.connection.kernel import Routed
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
 from ko_tui.backend.paths.diagnosis.model import KERNEL_ROUTES, LOST_REPLY, PATH_UNREAD
+from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.connection_check import went_to
 from ko_tui.backend.paths.trace.local import simulate_verdict
@@ -24,6 +25,8 @@ from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.verdict import Verdict
+
+_TCP_ACK = 0x10
 
 
 class Legs:
@@ -67,6 +70,17 @@ class Legs:
             advice = next(iter(leg.whole.next_steps), "")
             finding = verdict_finding(LOST_REPLY, finding.verdict, leg.whole.cause or finding.title, advice)
         raise PathEnds(finding=finding)
+
+    def pass_ack(self) -> None:
+        """Raise PathEnds if an ACL on TCP flags drops the third packet of the connection."""
+        request = self.last_request
+        if request is None or request.plan.packet.protocol is not Protocol.TCP:
+            return
+        ack = simulate_verdict(self._cluster, ack_plan(request.plan), connections=self._connections)
+        outcome = ack.traced.outcome
+        if ack.works is False and outcome and outcome.decided and "tcp.flags" in outcome.decided.match:
+            advice = next_step("acl", switch=outcome.datapath).text
+            raise PathEnds(finding=verdict_finding("acl", Verdict.DROPPED, ack.flows.headline, advice))
 
     def _trace_request(self, plan: TracePlan) -> TraceResult:
         leg = self._predicted
@@ -148,6 +162,11 @@ class Legs:
         if plan.source.kind == "address" and self.last_request:
             return self.last_request.traced.last_packet.get("eth.src", predicted.eth_src)
         return choose_mac(self._cluster, plan.request, plan.source, plan.destination, plan.packet.ip_dst).mac
+
+
+def ack_plan(syn: TracePlan) -> TracePlan:
+    """Return the plan of the ACK that completes a TCP handshake."""
+    return replace(syn, packet=replace(syn.packet, tcp_flags=_TCP_ACK))
 
 
 def delivered_packet(leg: TraceResult) -> KernelPacket:

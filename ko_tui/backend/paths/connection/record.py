@@ -102,6 +102,17 @@ def _of_reply(finding: Finding) -> Finding:
 
 
 @contextmanager
+def noting(sentence: str) -> Iterator[None]:
+    """Add a sentence to the finding with which the block ends the path."""
+    try:
+        yield
+    except PathEnds as end:
+        if end.finding:
+            end.finding = replace(end.finding, title=join(" ", (sentence, end.finding.title)))
+        raise
+
+
+@contextmanager
 def reading(part: PathPart, place: str) -> Iterator[None]:
     """End the path if a read in the block fails. The verdict is unknown, unless that read is never possible here."""
     try:

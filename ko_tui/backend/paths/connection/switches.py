@@ -6,27 +6,33 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import pairwise
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.nodes import bridge
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.stack import Stack
 from ko_tui.backend.paths.connection.devices import Direction, pass_device
-from ko_tui.backend.paths.connection.legs import delivered_packet
-from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
+from ko_tui.backend.paths.connection.faults import AFTER_SYN
+from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet
+from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
 from ko_tui.backend.paths.connection.tunnels import pass_tunnel, read_tunnel_bridge
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
-from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit
+from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, is_foreign
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.explain.model import PathStep
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
 
 SECONDS = 5  # for one ofproto/trace
+_DEPENDS_ON_FLAGS = regex(r"(?m)^Megaflow: .*tcp_flags")
 
 
 def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
@@ -66,6 +72,16 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[TraceResult, DatapathTrace | 
         text = plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes; tunnel ends OK")
         record.steps.insert(0, PathStep("openflow", "", text))
     walk.record.insert(walk.steps_before, record)
+    if _ends_on_first_node(walk, record):
+        walk.steps_before += len(record.steps)
+
+
+def _ends_on_first_node(walk: Walk, record: PathRecord) -> bool:
+    """Return whether the OpenFlow of the node where the request enters OVN drops it."""
+    request = walk.legs.last_request
+    if request is None or record.is_reply or record.finding is None:
+        return False
+    return record.finding.facts.get("node") == request.plan.source.node
 
 
 def _check_leg(leg: TraceResult, trace: DatapathTrace | KoError, record: PathRecord) -> DatapathTrace:
@@ -80,7 +96,17 @@ def _check_leg(leg: TraceResult, trace: DatapathTrace | KoError, record: PathRec
     _check_end(leg, trace)
     for port in _receivers(leg)[:1]:
         _pass_veth(leg, trace.passes[-1].node, port, "egress", record)
+    if not leg.traced.is_reply and _DEPENDS_ON_FLAGS.search(trace.text):
+        _check_ack(replace(leg, plan=ack_plan(leg.plan)))
     return trace
+
+
+def _check_ack(leg: TraceResult) -> None:
+    """Look only for foreign flows. The logical ones depend on conntrack, and the simulator has passed them."""
+    trace = trace_datapath(leg.model.cluster, leg, seconds=SECONDS)
+    if any(is_foreign(lookup) and "tcp_flags" in lookup.rule.match for lookup in trace.passes[-1].lookups):
+        with noting(tr(AFTER_SYN)):
+            _check_end(leg, trace)
 
 
 def _pass_veth(leg: TraceResult, node: str, port: str, direction: Direction, record: PathRecord) -> None:
@@ -110,18 +136,37 @@ def _check_end(leg: TraceResult, trace: DatapathTrace) -> None:
         why = next(iter(trace.notes), tr("it depends on conntrack or on a hash"))
         raise PathEnds(PathStep("openflow", place, tr("not read: {why}", why=why), "unread"))
     ends = tr("the packet is changed to {fields}", fields=changes) if changes else last.end_text
-    raise PathEnds.by("openflow", place, ends, _difference(trace, ends))
+    raise PathEnds.by("openflow", place, ends, _difference(leg, trace, ends))
 
 
-def _difference(trace: DatapathTrace, ends: str) -> Finding:
-    """Return the verdict on a packet that ends elsewhere than its logical trace, with the flow that decides."""
+def _difference(leg: TraceResult, trace: DatapathTrace, ends: str) -> Finding:
+    """Return the verdict on a packet that ends elsewhere than its logical trace, with its cause."""
     last = trace.passes[-1]
     title = tr("Node {node} does not follow the logical flows: {ends}.", node=last.node, ends=ends)
-    detail = trace.notes[:1] if last.end == "tunnel" else [describe_culprit(last.lookups)]
-    detail = list(filter(None, detail)) or [finding.evidence for finding in trace.findings[-1:]]
-    advice = next((finding.next_step for finding in trace.findings), tr("List the lookups with --ovs."))
     verdict = Verdict.UNKNOWN if last.end == "tunnel" else Verdict.DROPPED
-    return verdict_finding(NODE_DIFFERS, verdict, join(" ", (title, *detail)), advice, node=last.node)
+    detail = "".join(trace.notes[:1]) if last.end == "tunnel" else describe_culprit(last.lookups)
+    known = leg.packet_diagnosis.of_packet
+    if not detail and is_of_problem(known) and known.object == last.node:
+        return verdict_finding(
+            NODE_DIFFERS, verdict, join(" ", (known.title, title)), known.next_step, node=last.node
+        )
+    details = [detail] if detail else [finding.evidence for finding in trace.findings[-1:]]
+    return verdict_finding(
+        NODE_DIFFERS, verdict, join(" ", (title, *details)), _advice(trace), node=last.node
+    )
+
+
+def _advice(trace: DatapathTrace) -> str:
+    last = trace.passes[-1]
+    if foreign := next(filter(is_foreign, reversed(last.lookups)), None):
+        return tr(
+            "If that flow was added by hand, remove it. List its table: kubectl ko ofctl {node} dump-flows {bridge} "
+            "table={table}",
+            node=last.node,
+            bridge=foreign.bridge,
+            table=foreign.rule.table,
+        )
+    return next((finding.next_step for finding in trace.findings), tr("List the lookups with --ovs."))
 
 
 def _is_certain(leg: TraceResult, trace: DatapathTrace) -> bool:

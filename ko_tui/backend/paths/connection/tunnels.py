@@ -38,10 +38,24 @@ def pass_tunnel(model: Model, header: OuterHeader, sender: str, receiver: str, r
                 near.place, address=header.dst, route=routed.route.description, family=packet.family
             )
         check_neighbour(near, routed, far)
+    elif header.mac:
+        _check_outer_mac(near, packet, header.mac, far)
     if in_userspace(model, receiver):
         _pass_bridge(far, packet)
     else:
         far.receive_from_network(packet, header.dst)
+
+
+def _check_outer_mac(kernel: Kernel, packet: KernelPacket, mac: str, peer: Kernel) -> None:
+    """Compare the neighbour cache of a userspace switch with that of its kernel, and with a peer on the same link."""
+    address = packet.destination
+    route = kernel.stack.route(packet)
+    owner = next((link for link in peer.stack.links() if address in link.addresses), None)
+    known = {kernel.stack.neighbour(address, route.device).mac, *(link.mac for link in peer.stack.links())}
+    if owner and not route.gateway and mac not in known:
+        raise faults.TUNNEL_NEIGHBOUR.at(
+            kernel.place, node=kernel.stack.node, address=address, mac=mac, expected=owner.mac
+        )
 
 
 def read_tunnel_bridge(model: Model, node: str) -> None:

@@ -25,6 +25,7 @@ from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
 from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, KERNEL_ROUTES, SERVICE_SUMMARY, NextStep
+from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.diagnosis.subject_rules import check_path
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
@@ -134,7 +135,10 @@ def _failure_stands(predicted: TraceResult, walk: Walk) -> bool:
     if predicted.works or _sends_other_packet(predicted, walk):
         return False
     finding = walk.record.finding
-    if predicted.works is None and finding and finding.verdict is Verdict.DROPPED:
+    loses_all = predicted.diagnosis.verdict is Verdict.PARTLY and not (
+        walk.legs.last_request or walk.record.endpoints
+    )
+    if (predicted.works is None or loses_all) and finding and finding.verdict is Verdict.DROPPED:
         return False
     key = predicted.diagnosis.of_packet.key
     return not (key in KERNEL_ROUTES and walk.record.is_whole)
@@ -159,6 +163,8 @@ def _with_steps(result: TraceResult, walk: Walk) -> TraceResult:
     if any(step.kind in ("rewrite", "drop") for step in steps):  # they show what the node really does
         diagnosis = diagnosis.without_notes({PROXY_NOTE, PAST_PROXY})
     flows = replace(result.flows, steps_before=steps[:count], steps_after=steps[count:])
+    if (client := result.plan.client).key != result.plan.source.key:
+        flows = replace(flows, client=client.display_key)
     return replace(result, flows=flows, packet_diagnosis=diagnosis)
 
 
@@ -169,7 +175,11 @@ def _with_loss(result: TraceResult, walk: Walk) -> TraceResult:
         return result
     facts = {**finding.facts, "is_before_ovn": walk.legs.last_request is None}
     step = with_cluster_options(NextStep(finding.key, finding.next_step), result.model)
-    earlier = (other for other in diagnosis.findings if other.key != SERVICE_SUMMARY)
+    earlier = (
+        other
+        for other in diagnosis.findings
+        if other.key != SERVICE_SUMMARY and other.title not in finding.title
+    )
     kept = (replace(other, verdict=None) if is_of_problem(other) else other for other in earlier)
     diagnosis = replace(
         diagnosis,
@@ -219,6 +229,9 @@ def _with_success(result: TraceResult, walks: Sequence[Walk]) -> TraceResult:
     count = 1 if result.plan.request.backend else len(walks[0].record.endpoints)
     if gaps := _gaps(result, walks, count):
         return replace(result, flows=replace(result.flows, steps_after=[*result.flows.steps_after, *gaps]))
+    if node := walks[0].exit:
+        step = next_step("beyond_node", node=node.nics[0].node)
+        return replace(result, packet_diagnosis=replace(result.packet_diagnosis, next_steps=(step,)))
     if not all(walk.record.is_whole for walk in walks):
         return result
     title = tr("Delivered to {ports}.", ports=walks[0].server)

@@ -13,12 +13,13 @@ from ko_tui.backend.paths.connection.expectations import check_exit, check_trans
 from ko_tui.backend.paths.connection.hosts import Host, Hosts
 from ko_tui.backend.paths.connection.kernel import Routed
 from ko_tui.backend.paths.connection.legs import Legs, delivered_packet
-from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
+from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
 from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.i18n import tr
 from ko_tui.ovn.linux.packet import KernelPacket
-from ko_tui.ovn.packet import split_port
+from ko_tui.ovn.packet import DEFAULT_TTL, split_port
 
 MAX_HOPS = 6  # ends a routing loop
 
@@ -36,7 +37,7 @@ class Walk:
         self.legs = Legs(predicted, self.record)
         self.steps_before = 0
         self.server = ""
-        self._exit: Host | None = None  # the node by which the request leaves the cluster
+        self.exit: Host | None = None  # the node by which the request leaves the cluster
         self._request = _first_packet(predicted, self.record)
         self._hosts = Hosts(self._model, self._request, self.record)
 
@@ -50,6 +51,10 @@ class Walk:
             receiver, reply = self._carry(*self._reply(server, request.reply()))
             if receiver is not client or reply.origin != self._request.target:
                 raise faults.WRONG_REPLY.at(receiver.name, source=reply.origin, expected=self._request.target)
+            self.record.is_reply = False
+            with noting(tr(faults.AFTER_SYN)):
+                self._hosts.pass_ack()
+                self.legs.pass_ack()
         return self
 
     def _start(self, client: Host) -> tuple[Host, Routed]:
@@ -65,8 +70,8 @@ class Walk:
         return node, node.receive_from_network(request, request.destination)
 
     def _reply(self, server: Host, reply: KernelPacket) -> tuple[Host, Routed]:
-        if self._exit is not None:
-            return self._exit, self._exit.receive_from_network(reply, reply.destination)
+        if self.exit is not None:
+            return self.exit, self.exit.receive_from_network(reply, reply.destination)
         return server, server.send(reply)
 
     def _outside(self, packet: KernelPacket, localnet: str = "", mac: str = "") -> tuple[Host, Routed]:
@@ -102,6 +107,7 @@ class Walk:
         if not routed.packet.is_reply:
             self.steps_before = len(self.record.steps)
         leg = self.legs.trace(host, nic, routed)
+        _check_ttl(host, leg)
         ports = leg.traced.outputs
         if len(ports) != 1 or leg.observed.gateway:
             raise PathEnds
@@ -127,9 +133,13 @@ class Walk:
         check_exit(host.kernel, routed, self._plan.client)
         check_neighbour(host.kernel, routed, None)
         outside = self._outside(routed.packet)
-        if not host.kernel.stack.is_local(routed.packet.source):  # the reply may return by another node
-            raise PathEnds
-        self._exit = host
+        source = routed.packet.source
+        if not host.kernel.stack.is_local(source):
+            leg = self.legs.last_request
+            if leg and source != delivered_packet(leg).source:
+                raise faults.FOREIGN_SOURCE.at(host.name, address=source)
+            raise PathEnds  # the reply may return by another node
+        self.exit = host
         return outside
 
     def _accept(self, server: Host, request: KernelPacket) -> None:
@@ -137,6 +147,13 @@ class Walk:
         if server.kernel is not None:
             with reading("socket", server.name):
                 self.record.add("socket", server.name, accept(server.kernel, request, self._plan.service))
+
+
+def _check_ttl(host: Host, leg: TraceResult) -> None:
+    if host.kernel and not host.is_node and leg.plan.packet.family == 4:
+        ttl = host.kernel.stack.default_ttl()
+        if ttl <= DEFAULT_TTL - int(leg.traced.last_packet.get("ip.ttl", DEFAULT_TTL)):
+            raise faults.LOW_TTL.at(host.name, ttl=ttl)
 
 
 def _by_route(fault: faults.Fault, host: Host, routed: Routed) -> PathEnds:

@@ -113,6 +113,8 @@ def _problem_key(route: UnusedRoute) -> str:
 def _engine_notes(trace: TracedPacket) -> Sequence[Finding]:
     """Return the notes of the trace itself. The tunnel to a gateway is shown if the nodes are known."""
     notes = trace.observed.notes
+    if trace.unresolved_hop:  # the dropped copies are those of the ARP or ND request
+        notes = tuple(note for note in notes if note.key != "drops")
     if trace.flows.nodes or not trace.source.node:  # a packet from outside enters at the gateway
         return [note for note in notes if note.key != TUNNEL_NOT_SHOWN]
     return notes

@@ -146,6 +146,8 @@ class Diagnosis(Struct, frozen=True):
         if hops and deciding.facts.get("is_inside_pod"):
             *passed, pod = hops[:1] if deciding.facts.get("is_sender", True) else hops
             return [*passed, replace(pod, kind="drop")]
+        if hops and deciding.key == "no_route":
+            return [*hops[:-1], replace(hops[-1], kind="drop")]
         return hops[:1] if self.find({TO_ITSELF}) else hops
 
 

@@ -28,6 +28,11 @@ def next_step(key: str, **facts: object) -> NextStep:
     return NextStep(key, text_for(f"next.{key}", **facts))
 
 
+def capture_step(key: str, pod: str, model: Model) -> NextStep:
+    """Return a step that suggests a capture in a pod, which needs a live cluster."""
+    return next_step(key, pod=pod) if model.cluster.live else NextStep(key, text_for("next.not_live"))
+
+
 def steps_by_flows(trace: TracedPacket, names: ObjectNames, model: Model) -> Iterator[NextStep]:
     """Yield what to check next, the most useful first."""
     outcome = trace.outcome
@@ -65,7 +70,7 @@ def _at_receiver(trace: TracedPacket, receiver: ObjectRef | None, model: Model) 
     if receiver.kind == "Node":
         yield _at_node(trace, receiver.name, model)
     elif receiver.kind in _WORKLOADS:
-        yield next_step("answered" if trace.is_reply else "delivered", pod=_nic_name(receiver))
+        yield capture_step("answered" if trace.is_reply else "delivered", _nic_name(receiver), model)
 
 
 def _at_node(trace: TracedPacket, node: str, model: Model) -> NextStep:

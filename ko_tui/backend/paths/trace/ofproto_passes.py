@@ -110,10 +110,19 @@ def describe_drop(node_pass: NodePass) -> str:
     """Return in which stage or table a pass drops the packet."""
     if not node_pass.lookups:
         return tr("dropped")
+    for lookup in node_pass.lookups:
+        if lookup.bridge != BRIDGE and lookup.rule.actions[:1] == ["drop"]:
+            return tr("dropped in {stage}", stage=lookup.bridge)
     last = node_pass.lookups[-1]
     if last.stage:
         return tr("dropped in {stage}", stage=last.stage)
     return tr("dropped in table {table}", table=last.rule.table)
+
+
+def is_foreign(lookup: TableLookup) -> bool:
+    """Return whether a flow without a southbound row drops the packet or sends it out."""
+    rule = lookup.rule
+    return bool(rule.priority) and not lookup.uuid and " ".join(rule.actions).startswith(("drop", "output"))
 
 
 def describe_culprit(lookups: Sequence[TableLookup]) -> str:
@@ -124,10 +133,10 @@ def describe_culprit(lookups: Sequence[TableLookup]) -> str:
             return tr("The port has the OpenFlow setting {setting}.", setting="no-forward")
         if rule.table == 0 and lookup.uuid and not rule.lines:  # the actions of the flow were skipped
             return tr("The port has the OpenFlow setting {setting}.", setting="no-receive")
-        if rule.priority and not lookup.uuid and " ".join(rule.actions).startswith(("drop", "output")):
-            flow = (
-                f"table={rule.table},priority={rule.priority},{rule.match} actions={','.join(rule.actions)}"
-            )
+        if is_foreign(lookup):
+            # The actions after a drop are those of the flow that led here.
+            actions = "drop" if rule.actions[0] == "drop" else ",".join(rule.actions)
+            flow = f"table={rule.table},priority={rule.priority},{rule.match} actions={actions}"
             return tr("This flow of {bridge} has no SB row: {flow}", bridge=lookup.bridge, flow=flow)
     return ""
 

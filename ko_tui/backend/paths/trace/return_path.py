@@ -22,7 +22,8 @@ from ko_tui.backend.model.names.lookup import (
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
 from ko_tui.backend.paths.diagnosis.model import NextStep
-from ko_tui.backend.paths.diagnosis.next_steps import next_step
+from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
+from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
 from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.backend.paths.trace.plan import plan_between
@@ -30,6 +31,7 @@ from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
 
@@ -103,7 +105,10 @@ def _steps_after_reply(result: TraceResult, responder: Endpoint) -> tuple[NextSt
     steps = result.packet_diagnosis.next_steps
     if not steps or responder.kind not in ("pod", "vm"):
         return ()
-    return (*steps[:-1], with_cluster_options(next_step("answered", pod=responder.key), result.model))
+    return (
+        *steps[:-1],
+        with_cluster_options(capture_step("answered", responder.key, result.model), result.model),
+    )
 
 
 def has_traceable_reply(result: TraceResult) -> bool:
@@ -127,7 +132,7 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
         drops = (
             part.diagnosis.of_packet for part in reply.parts if part.diagnosis.verdict is Verdict.DROPPED
         )
-        return next((drop.title for drop in drops if is_of_problem(drop)), "") or _why_ignored(reply, request)
+        return next((drop.title for drop in drops if is_of_problem(drop)), "") or why_ignored(reply, request)
     explained = reply.whole
     if difference := reply.parts[-1].diagnosis.network_difference:
         return difference.title  # the route that the reply takes instead is not at fault
@@ -144,7 +149,7 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
     return tr("it leaves via {port} with the source address {source}", port=ports, source=source)
 
 
-def _why_ignored(reply: TraceResult, request: TraceResult) -> str:
+def why_ignored(reply: TraceResult, request: TraceResult) -> str:
     """Return why the client's socket does not accept a reply; "" if it does, or if NAT was not simulated."""
     packet = request.plan.packet
     source = reply.traced.last_address("src")
@@ -152,10 +157,25 @@ def _why_ignored(reply: TraceResult, request: TraceResult) -> str:
         return ""
     if request.traced.last_address() == packet.ip_dst:
         return ""
+    if stage := stateless_stage(reply):
+        return tr(
+            "an allow-stateless ACL of {switch} ({match}) makes it skip NAT, so it comes from {source}, not {address}",
+            switch=stage.datapath,
+            match=stage.stage.match,
+            source=source,
+            address=packet.ip_dst,
+        )
     return tr(
         "it comes from {source}, not {address}, so the client ignores it",
         source=source,
         address=packet.ip_dst,
+    )
+
+
+def stateless_stage(result: TraceResult) -> ExplainedStage | None:
+    """Return the last stage in which an allow-stateless ACL matches a packet."""
+    return next(
+        (step for step in reversed(result.flows.stages) if STATELESS_ACTION in step.stage.actions), None
     )
 
 

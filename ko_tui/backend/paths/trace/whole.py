@@ -8,7 +8,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep
+from ko_tui.backend.paths.diagnosis.details import with_cluster_options
+from ko_tui.backend.paths.diagnosis.model import LOST_REPLY, Diagnosis, NextStep
+from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.crashed_checks import trace_check, with_crashes
 from ko_tui.backend.paths.trace.endpoint_selection import with_selection_note
@@ -21,7 +23,12 @@ from ko_tui.backend.paths.trace.other_cluster import (
 )
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import OutputForm, TraceRequest
-from ko_tui.backend.paths.trace.return_path import reply_request, trace_return_path
+from ko_tui.backend.paths.trace.return_path import (
+    reply_request,
+    stateless_stage,
+    trace_return_path,
+    why_ignored,
+)
 from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.backend.paths.trace.service import with_endpoints
 from ko_tui.errors import KoError
@@ -66,7 +73,16 @@ def trace_whole_reply(
     plan = make_plan(cluster, replace(reply_request(cluster, result), views=views))
     # Only ovn-trace prints other forms, and it has no conntrack of earlier packets.
     connections = None if views else result.connections
-    return trace_whole_path(cluster, cluster.other, plan, cancel=cancel, connections=connections)
+    reply = trace_whole_path(cluster, cluster.other, plan, cancel=cancel, connections=connections)
+    why = why_ignored(reply, result) if connections and reply.works else ""
+    if not why:
+        return reply
+    stage = stateless_stage(reply)
+    steps = (with_cluster_options(next_step("acl", switch=stage.datapath), reply.model),) if stage else ()
+    finding = verdict_finding(LOST_REPLY, Verdict.DROPPED, tr("The reply is lost: {why}.", why=why))
+    return replace(
+        reply, packet_diagnosis=replace(reply.packet_diagnosis.preceded_by(finding), next_steps=steps)
+    )
 
 
 def check_return_path(
