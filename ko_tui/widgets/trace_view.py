@@ -83,7 +83,7 @@ class TraceView(Container):
         self._card_panel.set_titles(
             step_title(view.current_step) if view.current_step else stage_title(stage)
         )
-        if self._state_panel.display:
+        if self._state_panel.display or view.current_step:
             self._path_panel.border_subtitle = self._card_panel.border_subtitle = None
             return
         packet = packet_strip(stage, self._path_panel.outer_size.width - TITLE_MARGIN)
@@ -135,7 +135,7 @@ class TraceView(Container):
 
     def _state_lines(self, size: Size) -> Sequence[Line]:
         view = self.rail_view
-        if view.current is None:
+        if view.current is None or view.current_step:
             return []
         lines = state_lines(view.rail.stages, view.current_number, size.width, view.register)
         if len(lines) <= size.height:

@@ -85,11 +85,8 @@ class Stack(Struct, frozen=True):
 
     def tables(self, name: str) -> Sequence[Table]:
         """Return the table of each variant of iptables that has one with this name."""
-        return [
-            table
-            for table in self.model.read(_tables, self, () if self.netns else (name,))
-            if table.name == name
-        ]
+        text = read_iptables(self.run, self.family, () if self.netns else (name,))
+        return [table for table in self._parse(parse_tables, text, "iptables-save") if table.name == name]
 
     def ipsets(self) -> Mapping[str, IpSet]:
         """Return the sets that iptables rules can refer to."""
@@ -161,18 +158,18 @@ class Stack(Struct, frozen=True):
         return self.run("ip", f"-{self.family}", "neigh").stdout
 
     def _read(self, parse: Callable[[str], T], *argv: str) -> T:
-        parsed: T = self.model.read(_parsed, self, parse, argv)
+        return self._parse(parse, self.run(*argv).stdout, argv[0])
+
+    def _parse(self, parse: Callable[[str], T], text: str, program: str) -> T:
+        """Parse an output once. Each command is a fact of its own, so that an update repeats all in one exec."""
+        try:
+            parsed: T = self.model.read(_parsed, parse, text)
+        except ValueError:
+            raise UnreadError(
+                tr("The output of {program} has an unknown format.", program=program), node=self.node
+            ) from None
         return parsed
 
 
-def _parsed(model: Model, stack: Stack, parse: Callable[[str], T], argv: Sequence[str]) -> T:
-    try:
-        return parse(stack.run(*argv).stdout)
-    except ValueError:
-        raise UnreadError(
-            tr("The output of {program} has an unknown format.", program=argv[0]), node=stack.node
-        ) from None
-
-
-def _tables(model: Model, stack: Stack, names: Sequence[str]) -> Sequence[Table]:
-    return parse_tables(read_iptables(stack.run, stack.family, names))
+def _parsed(model: Model, parse: Callable[[str], T], text: str) -> T:
+    return parse(text)
