@@ -56,12 +56,13 @@ class Goal(NamedTuple):
     of_baseline: bool = False
 
 
-TRACE = "trace default/client {open_ip} tcp 8080"
+# The nodes have OpenFlow and network namespaces only for the pods of the small lab. This one is default/web-1.
+TRACE = "trace default/client 10.16.0.13 tcp 8080"
 COMMANDS = {
     "trace": Command(TRACE, round_trip_time=REMOTE),
     "trace_again": Command(TRACE, round_trip_time=REMOTE, keeps_cache=True),
     "trace_ovn_only": Command(f"{TRACE} --ovn-only", round_trip_time=REMOTE, keeps_cache=True),
-    "trace_service": Command("trace default/client {service} tcp 80", round_trip_time=REMOTE),
+    "trace_service": Command("trace default/client {service} tcp 80 --ovn-only", round_trip_time=REMOTE),
     # A source route of the small lab keeps default/web-0 from DNS. In a large cluster, that is not traced.
     "status": Command("status", exit_code=1, other_exit_code=0),
     "whois": Command("whois {open_ip}"),

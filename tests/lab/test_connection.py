@@ -252,6 +252,15 @@ async def test_screen_selects_the_row_that_loses_the_packet(lab: RunningLab) -> 
         await driven.until(lambda: "Repairs" in driven.text() and "ss -lntup" in driven.text(), "the advice")
 
 
+@pytest.mark.parametrize(
+    ("client", "nic"),
+    [(CLIENT, "default/vm1"), ("default/multi@net1", "default/multi-peer@net1.default.ovn")],
+)
+def test_suggested_capture_names_the_nic(lab: RunningLab, client: str, nic: str) -> None:
+    document = run_json(lab, "trace", client, nic, "tcp", "80", "--ovn-only").document
+    assert f" tcpdump {nic})" in document["next_steps"][0]
+
+
 def test_reply_that_the_client_ignores_is_lost(lab: RunningLab) -> None:
     with changed(lab, STATELESS, UNDO_ACLS):
         answer = run_json(lab, "trace", CLIENT, *DNS.split(), "--reply")

@@ -22,7 +22,7 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
-from tests.support.saved import MODEL_COMMAND, MODEL_FILE, open_model
+from tests.support.saved import MODEL_FILE, open_model
 
 
 @pytest.fixture(scope="module")
@@ -53,13 +53,11 @@ def traced(session: Cluster, line: str) -> TraceResult:
 @pytest.mark.parametrize(
     ("line", "words"),
     [
-        ("default/client default/web-0 tcp 8080", ["--reply", f"{MODEL_COMMAND} tcpdump default/web-0"]),
+        ("default/client default/web-0 tcp 8080", ["on the live cluster"]),
         ("default/client 8.8.8.8 icmp", ["node kube-ovn-worker were not checked", "ip route get 8.8.8.8; iptables "]),
         ("default/client 2001:4860::8 icmp", ["natOutgoing rules of node kube-ovn-worker", " ip6tables "]),
         ("default/client 172.18.0.3 tcp 22", ["The node receives it on ovn0"]),
         ("default/client default/host-agent tcp 80", ["The node receives it on ovn0"]),
-        ("default/client default/vm1 tcp 22", [f"{MODEL_COMMAND} tcpdump default/vm1)"]),
-        ("default/client default/web-0 tcp 80 ct=est,rpl", ["capture the pod's traffic"]),
         ("default/client svc/default/sticky tcp 80", ["Connect again", "sessionAffinity: None"]),
         ("default/web-0 8.8.8.8 icmp", ["find MAC_Binding 'ip=\"203.0.113.1\"' "]),
         ("node//kube-ovn-worker 9.9.9.9 icmp", ["In node//kube-ovn-worker: ip route get 9.9.9.9"]),
@@ -126,12 +124,6 @@ def test_the_verdict_states_nat_outgoing_if_it_applies(
     finding = leaves_ovn(packet, with_nat_outgoing(in_subnet))
     assert finding is not None and finding.facts.get("nat_outgoing") is in_verdict
     assert ("natOutgoing" in finding.title) == (in_verdict is not None)
-
-
-def test_a_capture_names_the_nic(model: Cluster) -> None:
-    line = "default/multi@net1.default.ovn default/multi-peer@net1.default.ovn tcp 80"
-    steps = traced(model, line).explained.next_steps
-    assert f"{MODEL_COMMAND} tcpdump default/multi-peer@net1.default.ovn)" in steps[0]
 
 
 def test_a_policy_whose_name_is_not_told_is_not_guessed(model: Cluster) -> None:
@@ -230,7 +222,7 @@ def test_a_headline_without_a_packet_has_the_plain_reason() -> None:
             "The physical network has no route to 10.16.0.10",
         ),
         ("vpc2/tenant-a svc/default/web tcp 80", "No load balancer of subnet vpc2-net (VPC vpc2) serves"),
-        ("node//kube-ovn-worker svc/default/web tcp 80", "The node translates it"),
+        ("node//kube-ovn-worker svc/kube-system/kube-dns udp 53", "The node translates it"),
         ("default/client svc/default/web tcp 80 ct=est", "so the packet stays untranslated"),
         ("default/multi default/multi@net1 icmp", "the packet stays in its kernel"),
         ("node//kube-ovn-worker 100.64.0.3 icmp", "the packet stays in its kernel"),

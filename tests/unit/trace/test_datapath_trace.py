@@ -172,9 +172,9 @@ def test_a_tunnel_of_either_datapath() -> None:
         "ipv4(src=172.18.0.3,dst=172.18.0.4,proto=17,tos=0,ttl=64,frag=0x4000),udp(src=0,dst=6081,csum=0xffff),"
         "geneve(crit,vni=0x1,options({class=0x102,type=0x80,len=4,0x5000d}))),out_port(3))"
     )
-    assert (
-        read_tunnel(kernel) == read_tunnel(push) == OuterHeader("172.18.0.3", "172.18.0.4", "0x1", "0x5000d")
-    )
+    header = ("172.18.0.3", "172.18.0.4", "0x1", "0x5000d")
+    assert read_tunnel(kernel) == OuterHeader(*header)
+    assert read_tunnel(push) == OuterHeader(*header, "66:e4:7a:b6:af:4a")
     six = "set(tunnel(tun_id=0x2a,ipv6_dst=fd00::4,ttl=64,tp_dst=6081,flags(df|key)))"
     assert read_tunnel(six) == OuterHeader("", "fd00::4", "0x2a")
     ends = "dl_src=00:00:00:00:00:01,dl_dst=00:00:00:00:00:02,nw_src=1.1.1.1,nw_dst=2.2.2.2"
