@@ -261,6 +261,16 @@ def test_suggested_capture_names_the_nic(lab: RunningLab, client: str, nic: str)
     assert f" tcpdump {nic})" in document["next_steps"][0]
 
 
+def test_openflow_drops_a_reply_from_the_physical_network(lab: RunningLab) -> None:
+    client, address = "default/dhcp-pod", "203.0.113.1"
+    assert any(ask(lab.cluster, client, address, 7070, "TCP", 0.5) for _ in range(20))
+    change = f"{NODE}: ovs-ofctl add-flow br-int priority=500,tcp,tp_src=7070,actions=drop"
+    with changed(lab, change, f"{NODE}: ovs-ofctl del-flows br-int table=0,tcp"):
+        assert not ask(lab.cluster, client, address, 7070, "TCP", 0.5)
+        answer = run_json(lab, "trace", client, address, "tcp", "7070")
+    assert (answer.status, answer.document["reason"]) == (1, "node_differs")
+
+
 def test_reply_that_the_client_ignores_is_lost(lab: RunningLab) -> None:
     with changed(lab, STATELESS, UNDO_ACLS):
         answer = run_json(lab, "trace", CLIENT, *DNS.split(), "--reply")

@@ -70,7 +70,8 @@ class SwitchPorts(Struct, frozen=True):
 
     def of(self, endpoint: Endpoint) -> SwitchPort:
         """Return the port of an endpoint. Raises ClusterError if it does not exist or does not work."""
-        ports = [port for port in self.ports if port.lsp == endpoint.lsp]
+        patch = f"patch-{BRIDGE}-to-{endpoint.lsp}"  # of a localnet port
+        ports = [port for port in self.ports if port.lsp == endpoint.lsp or port.name == patch]
         for port in ports:
             if port.number > 0:
                 return port

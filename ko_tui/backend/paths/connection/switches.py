@@ -67,6 +67,9 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[TraceResult, DatapathTrace | 
             nodes |= dict.fromkeys(_check_leg(leg, outcome, record).nodes)
         if record.finding:
             break
+    if traces and not record.has_ended_early:
+        with record.until_end():
+            _check_reply_from_outside(walk, record)
     record.steps = [step for step in record.steps if step.kind != "plain"]
     if nodes and not record.has_ended_early:
         text = plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes; tunnel ends OK")
@@ -74,6 +77,25 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[TraceResult, DatapathTrace | 
     walk.record.insert(walk.steps_before, record)
     if _ends_on_first_node(walk, record):
         walk.steps_before += len(record.steps)
+
+
+def _check_reply_from_outside(walk: Walk, record: PathRecord) -> None:
+    """Look for a foreign flow that drops a reply from a physical network.
+
+    It enters where the request has left, and already has the client's address: ofproto/trace cannot undo a NAT.
+    """
+    request = walk.legs.last_request
+    reply = walk.legs.passed[-1]
+    if request is None or not request.flows.nodes or reply.plan.source.node or not reply.traced.is_reply:
+        return
+    record.is_reply = True
+    source = replace(reply.plan.source, node=request.flows.nodes[-1])
+    packet = replace(reply.plan.packet, ip_dst=delivered_packet(reply).destination)
+    reply = replace(reply, plan=replace(reply.plan, source=source, packet=packet))
+    with reading("openflow", f"node/{source.node}"):
+        trace = trace_datapath(reply.model.cluster, reply, seconds=SECONDS)
+    if trace.passes[-1].end == "dropped" and any(map(is_foreign, trace.passes[-1].lookups[-1:])):
+        _check_end(reply, trace)
 
 
 def _ends_on_first_node(walk: Walk, record: PathRecord) -> bool:
