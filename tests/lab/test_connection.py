@@ -254,7 +254,7 @@ async def test_screen_selects_the_row_that_loses_the_packet(lab: RunningLab) -> 
 
 @pytest.mark.parametrize(
     ("client", "nic"),
-    [(CLIENT, "default/vm1"), ("default/multi@net1", "default/multi-peer@net1.default.ovn")],
+    [(CLIENT, SERVER), ("default/multi@net1", "default/multi-peer@net1.default.ovn")],
 )
 def test_suggested_capture_names_the_nic(lab: RunningLab, client: str, nic: str) -> None:
     document = run_json(lab, "trace", client, nic, "tcp", "80", "--ovn-only").document
@@ -302,8 +302,11 @@ def test_host_name_is_delivered_only_with_its_lookup(lab: RunningLab, server: st
 
 
 def test_wrong_neighbour_of_a_userspace_tunnel_is_named(lab: RunningLab) -> None:
-    change = f"{NODE}: ovs-appctl tnl/neigh/set br-phys 172.18.0.2 02:00:00:00:00:09"
-    with changed(lab, change, f"{NODE}: ovs-appctl tnl/neigh/flush"):
-        assert not connects(lab, POD)
-        answer = run_json(lab, "trace", CLIENT, *POD.split())
-    assert (answer.status, answer.document["reason"]) == (3, "tunnel_neighbour")
+    mac, command = "02:00:00:00:00:09", f"{NODE}: ovs-appctl tnl/neigh"
+    for _attempt in range(5):  # any ARP packet of the peer repairs the entry
+        with changed(lab, f"{command}/set br-phys 172.18.0.2 {mac}", f"{command}/flush"):
+            works = connects(lab, POD)
+            answer = run_json(lab, "trace", CLIENT, *POD.split())
+            if mac in at(lab, f"{command}/show"):
+                break
+    assert (works, answer.status, answer.document["reason"]) == (False, 3, "tunnel_neighbour")
