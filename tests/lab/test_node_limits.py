@@ -110,7 +110,7 @@ def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
 def test_status_of_three_nodes_takes_at_most_30_execs(session: CountingSession) -> None:
     result = Status().run(session)
     assert (result.nodes_not_queried, result.pods_not_read, result.health.unread) == (0, 0, {})
-    assert (session.execs("ovs-ovn"), session.execs("kube-ovn-cni")) == (2 * len(NODES), len(NODES))
+    assert (session.execs("ovs-ovn"), session.execs("kube-ovn-cni")) == (2 * len(NODES), 2 * len(NODES))
     assert session.execs() + len(NODES) <= 30  # the kernel datapath adds the routes of each node
 
 
@@ -125,7 +125,7 @@ def one_node(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_status_gives_no_tick_to_a_node_that_it_did_not_query(session: CountingSession) -> None:
     health = collect.collect_health(session)
     (queried,) = session.nodes_that_ran("dump-aggregate")
-    assert session.execs() <= 20
+    assert session.execs() <= 21
     assert not any(run.tool in ("ovn-nbctl", "ovn-sbctl") for run in session.runs)
     assert (health.not_queried, health.exit_code, len(health.partial)) == (len(NODES) - 1, 0, 1)
     sections = health_sections(health, 120)

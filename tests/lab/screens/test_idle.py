@@ -20,7 +20,7 @@ from tests.support.lab.running import RunningLab
 pytestmark = pytest.mark.lab
 EXECS_PER_MINUTE = 12
 REQUESTS_PER_MINUTE = 12
-CHECKING_NODES = (20, 40)  # the same for the screens that query the nodes in turn, and read their pingers
+CHECKING_NODES = (25, 40)  # the same for the screens that read the nodes, their NAT rules and pingers in turn
 QUIET = (
     "trace",
     "pipeline",
