@@ -394,7 +394,7 @@ def test_a_node_whose_ovsdb_server_hangs(broken: RunningLab) -> None:
 def test_a_node_whose_ovn0_is_down(broken: RunningLab) -> None:
     place, node = broken.cluster.node_place(NODES[1].name), NODES[1]
     place.run("ip", "link", "set", "ovn0", "down")
-    health = health_when(broken, lambda h: "node.address" in keys(h))
+    health = health_when(broken, lambda h: "node.ovn0_down" in keys(h))
     assert health.findings[0].evidence == f"no device that is up has {node.join4}, {node.join6}"
     place.run("ip", "link", "set", "ovn0", "up")
     place.run("ip", "addr", "replace", f"{node.join6}/112", "dev", "ovn0", "nodad")

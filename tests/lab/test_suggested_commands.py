@@ -83,7 +83,7 @@ def test_advice_for_an_example(
     with CommandRunner(cluster.session, tmp_path) as runner:
         left = runner.run_all(text for text in advice if text not in usual_advice)
     for words in left:
-        if words[1] == "ko" and words[2] in NODE_TOOLS and "set" not in words:
+        if words[1] == "ko" and words[2] in NODE_TOOLS and {"set", "remove"}.isdisjoint(words):
             assert line(running_lab, *words[2:]).status == 0, words
         else:
             print("Not run:", shlex.join(words))

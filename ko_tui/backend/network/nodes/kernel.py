@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Self
 
@@ -36,10 +36,17 @@ class NodeKernel(Subject, frozen=True):
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         stack = Stack(model, self.node, "", 4)
-        reads = (
-            SlowRead(partial(stack.tables, "nat"), self.node),
-            SlowRead(stack.device_settings, self.node),
-        )
+
+        def after_switch(read: Callable[[], object]) -> None:
+            controller_status(
+                model, self.node
+            )  # the read then shares the exec that looks into the node's pods
+            read()
+
+        reads = [
+            SlowRead(partial(after_switch, read), self.node)
+            for read in (partial(stack.tables, "nat"), stack.device_settings)
+        ]
         return reads if self.is_read(model) else ()
 
     def is_read(self, model: Model) -> bool:
