@@ -9,6 +9,7 @@ from itertools import pairwise
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.doubts import may_differ_from_nodes
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.nodes import bridge
@@ -37,6 +38,10 @@ _DEPENDS_ON_FLAGS = regex(r"(?m)^Megaflow: .*tcp_flags")
 
 def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
     """Add to the record of each walk what the nodes do with its packets. The traces on a node share their execs."""
+    if may_differ_from_nodes(cluster):  # a current flow would look as if it had been added by hand
+        for walk in walks:
+            walk.record.has_ended_early = True
+        return
     legs = [leg for walk in walks for leg in _traceable(walk)]
     traces = [partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0) for leg in legs]
     bridges = [partial(read_tunnel_bridge, leg.model, leg.plan.source.node) for leg in legs]
@@ -169,9 +174,8 @@ def _difference(leg: TraceResult, trace: DatapathTrace, ends: str) -> Finding:
     detail = "".join(trace.notes[:1]) if last.end == "tunnel" else describe_culprit(last.lookups)
     known = leg.packet_diagnosis.of_packet
     if not detail and is_of_problem(known) and known.object == last.node:
-        return verdict_finding(
-            NODE_DIFFERS, verdict, join(" ", (known.title, title)), known.next_step, node=last.node
-        )
+        title = join(" ", (known.title, title))
+        return verdict_finding(known.key, verdict, title, known.next_step, node=last.node)
     details = [detail] if detail else [finding.evidence for finding in trace.findings[-1:]]
     return verdict_finding(
         NODE_DIFFERS, verdict, join(" ", (title, *details)), _advice(trace), node=last.node
