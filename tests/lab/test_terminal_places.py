@@ -17,9 +17,9 @@ def test_the_reply_is_one_key_away(running_lab: RunningLab, tmp_path: Path) -> N
     with Terminal(PROGRAM, tmp_path, width=160, height=48, environment=running_lab.environment()) as terminal:
         terminal.wait(" items", "client")
         terminal.keys(":")
-        terminal.type("trace default/client default/server tcp 80")
+        terminal.type("trace default/client default/web-1 tcp 8080")
         terminal.keys("Enter")
-        terminal.wait("Delivered to default/server", "● default/client")
+        terminal.wait("Delivered to default/web-1", "● default/client")
         terminal.keys("b")
         terminal.wait("OVN allows it to reach default/client", "reply")
 
