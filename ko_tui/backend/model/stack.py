@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import partial
-from typing import TypeVar
+from functools import lru_cache, partial
+from typing import Any, TypeVar
 
 from msgspec import Struct
 
@@ -163,7 +163,7 @@ class Stack(Struct, frozen=True):
     def _parse(self, parse: Callable[[str], T], text: str, program: str) -> T:
         """Parse an output once. Each command is a fact of its own, so that an update repeats all in one exec."""
         try:
-            parsed: T = self.model.read(_parsed, parse, text)
+            parsed: T = _parsed(parse, text)
         except ValueError:
             raise UnreadError(
                 tr("The output of {program} has an unknown format.", program=program), node=self.node
@@ -171,5 +171,6 @@ class Stack(Struct, frozen=True):
         return parsed
 
 
-def _parsed(model: Model, parse: Callable[[str], T], text: str) -> T:
+@lru_cache(maxsize=128)  # bounded, since the counters of iptables make each output a new text
+def _parsed(parse: Callable[[str], Any], text: str) -> Any:
     return parse(text)

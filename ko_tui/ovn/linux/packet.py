@@ -27,9 +27,7 @@ class KernelPacket(Struct, frozen=True):
     in_interface: str = ""
     state: str = "NEW"
     is_reply: bool = False
-    phase: Literal["nd", "open", "ack"] = (
-        "open"  # ND comes before the request, and the ACK of TCP after the reply
-    )
+    phase: Literal["nd", "open", "ack"] = "open"  # in the order of a connection
 
     @property
     def family(self) -> int:

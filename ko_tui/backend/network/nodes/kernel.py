@@ -38,9 +38,8 @@ class NodeKernel(Subject, frozen=True):
         stack = Stack(model, self.node, "", 4)
 
         def after_switch(read: Callable[[], object]) -> None:
-            controller_status(
-                model, self.node
-            )  # the read then shares the exec that looks into the node's pods
+            """Wait for the first exec on the node, to share the one that looks into its pods."""
+            controller_status(model, self.node)
             read()
 
         reads = [

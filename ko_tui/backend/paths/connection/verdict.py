@@ -229,7 +229,8 @@ def _with_success(result: TraceResult, walks: Sequence[Walk]) -> TraceResult:
     count = 1 if result.plan.request.backend else len(walks[0].record.endpoints)
     if gaps := _gaps(result, walks, count):
         return replace(result, flows=replace(result.flows, steps_after=[*result.flows.steps_after, *gaps]))
-    if node := walks[0].exit:
+    node = walks[0].exit
+    if node and all(step.kind != "unread" for step in walks[0].record.steps if step.place == node.name):
         step = next_step("beyond_node", node=node.nics[0].node)
         return replace(result, packet_diagnosis=replace(result.packet_diagnosis, next_steps=(step,)))
     if not all(walk.record.is_whole for walk in walks):
