@@ -44,8 +44,8 @@ NODE = (
     "tar -C /var/log -cf - openvswitch",
     "find /tmp -maxdepth 1 -name openvswitch-kmod*.rpm",
     "dmesg -T",
-    *(f"/usr/sbin/ip{six}tables-{flavour} -S{table}"
-      for six in ("", "6") for flavour in ("legacy", "nft") for table in ("", " -t nat")),
+    *(f"/usr/sbin/ip{six}tables-nft -S{table}" for six in ("", "6") for table in ("", " -t nat")),
+    "iptables-legacy-save -c",
     "iptables-save -c -t nat",
     "nft -j list table ip kube-ovn",
     "nft list ruleset",
@@ -91,7 +91,7 @@ NODE = (
 DROPS = (*DROPPING, "table=8 reg0=0x8000/0x8000")
 WRITES = ("tail", "-c", "1", "-F", "/etc/ovn/ovnsb_db.db")  # never ends; test_replica.py runs it
 MAY_BE_ABSENT = {
-    "/usr/sbin/ip6tables-legacy", "/usr/sbin/ip6tables-nft", "/usr/sbin/iptables-legacy",
+    "/usr/sbin/ip6tables-nft", "iptables-legacy-save",
     "/usr/sbin/iptables-nft", "/kube-ovn/kube-ovn-acl-sample", "gobgp",
     "iptables-save", "ip6tables-nft-save", "iptables-nft-save",
     "nft", "arping", "ethtool", "ipset", "ipvsadm", "ipsec", "ndisc6", "netstat",

@@ -42,6 +42,8 @@ def test_all_of_every_node(running_lab: RunningLab, line: CommandLine, tmp_path:
         assert b"ovn-controller" in found[f"{name}/ovn/ovn-controller.log"]
         assert b"bridge br-int" in found[f"{name}/openvswitch/ovs-vswitchd.log"]
         assert b"inet " in found[f"{name}/linux/addr.log"]
+        # iptables-legacy 1.8.9 creates the table that it lists with -S. Every later trace would have to read it.
+        assert not running_lab.cluster.node_place(name).run("iptables-legacy-save").stdout
     assert found[f"{WORKER}/kube-ovn/kube-ovn-cni.log"] == b"I0101 it\n"
     assert f"{file}: {len(found)} files" in done.out and file.stat().st_mode & 0o077 == 0
     summary = file.with_name("logs.tar.gz.txt")
