@@ -311,3 +311,11 @@ def test_wrong_neighbour_of_a_userspace_tunnel_is_named(lab: RunningLab) -> None
             if mac in at(lab, f"{command}/show"):
                 break
     assert (works, answer.status, answer.document["reason"]) == (False, 3, "tunnel_neighbour")
+
+
+@pytest.mark.parametrize("command", [("status",), ("why", f"node/{NODE}")], ids=["status", "why"])
+def test_refused_nat_rules_are_reported_as_not_read(lab: RunningLab, command: tuple[str, ...]) -> None:
+    with lab.faults.active("http_status", command="iptables", code=403, message="No iptables here") as fault:
+        document = run_json(lab, *command).document
+    assert fault.hits
+    assert "No iptables here" in str(document)

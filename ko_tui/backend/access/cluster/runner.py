@@ -107,8 +107,9 @@ class CommandRunner:
         self._mode = mode
         self._audit = audit
         self._gatherer: Gatherer[CommandRun] = Gatherer()
+        self.allows_batches = mode != STRICT and bool(getattr(source, "runs_batches", False))
         # False from the first batch that the cluster refuses, as the admission policy of an older ko-tui does.
-        self.runs_batches = mode != STRICT and bool(getattr(source, "runs_batches", False))
+        self.runs_batches = self.allows_batches
 
     def with_source(self, source: Source) -> CommandRunner:
         """Return a runner with the same guard and audit log, for another source of the same cluster."""

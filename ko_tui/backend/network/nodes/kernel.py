@@ -49,9 +49,9 @@ class NodeKernel(Subject, frozen=True):
         return reads if self.is_read(model) else ()
 
     def is_read(self, model: Model) -> bool:
-        """Return False where commands cannot share an exec. That also keeps a node's rules out of snapshots."""
+        """Return False in strict mode and while a snapshot is saved, where commands never share an exec."""
         cluster = model.cluster
-        return model.may_query(self.node) and (cluster.runner.runs_batches or not cluster.live)
+        return model.may_query(self.node) and (cluster.runner.allows_batches or not cluster.live)
 
 
 class NoForwarding(Problem, frozen=True):
@@ -96,10 +96,10 @@ def check_kernel(model: Model, kernel: NodeKernel) -> Sequence[Problem]:
     try:
         return list(_problems(Stack(model, kernel.node, "", 4), kernel))
     except UnreadError as error:
-        if not error.is_error or is_out_of_reach(error.cause or error):
-            return ()  # the profile has no such read, or the missing pod is a problem of its own
+        if not error.withholds_verdict or is_out_of_reach(error.cause or error):
+            return ()  # the snapshot has no such read, or the missing pod is a problem of its own
         raise UnreadError(
-            error.reason, is_error=True, source=IPTABLES, node=kernel.node, cause=error.cause
+            error.reason, is_error=error.is_error, source=IPTABLES, node=kernel.node, cause=error.cause
         ) from None
 
 

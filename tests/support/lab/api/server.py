@@ -179,7 +179,8 @@ class ApiServer:
         user = self._user(request, record)
         if where.path.startswith("/_lab/"):
             return await admin.answer(request, user, self)
-        about = {"path": where.path, "verb": where.verb, "user": user.name}
+        command = " ".join(request.query.getall("command", []))
+        about = {"path": where.path, "verb": where.verb, "user": user.name, "command": command}
         if fault := self.faults.take("latency", **about):
             await asyncio.sleep(fault.seconds)
         if self.faults.take("hang", **about):
