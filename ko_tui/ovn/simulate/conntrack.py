@@ -12,7 +12,7 @@ from ko_tui.ovn.simulate.packet_state import Ct, Eth, Proto, State, apply_late_s
 
 _ECHO_COUNTERPART = {8: 0, 0: 8, 128: 129, 129: 128}
 _ECHO_REQUESTS = (8, 128)
-_NO_PROTOCOL = 255  # reserved by IANA
+NO_PROTOCOL = 255  # reserved by IANA
 _SYN = 2
 _RST = 4
 _ACK = 16
@@ -53,7 +53,7 @@ def connection_view(state: State) -> State:
     if not state["chassis"] or state["nw_proto"] not in (Proto.TCP, Proto.UDP, Proto.SCTP):
         return state
     if state["ct_state"] & (Ct.TRK | Ct.INV) != Ct.TRK:
-        return state | {"nw_proto": _NO_PROTOCOL}
+        return state | {"nw_proto": NO_PROTOCOL}
     if (state["tp_src"], state["tp_dst"]) == (state["ct_tp_src"], state["ct_tp_dst"]):
         return state
     return state | {"tp_src": state["ct_tp_src"], "tp_dst": state["ct_tp_dst"]}

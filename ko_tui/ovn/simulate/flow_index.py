@@ -321,7 +321,7 @@ class FlowIndex:
         self.rows = southbound.database.table("Logical_Flow")
         self.mask = mask_for(len(self.rows))
         self._row_places: RowPlaces | None = None
-        self._flows_by_owner = locate_flows(self.rows) if flows_by_owner is None else flows_by_owner
+        self.flows_by_owner = locate_flows(self.rows) if flows_by_owner is None else flows_by_owner
         self._groups: dict[str, list[str]] = {}  # datapath -> datapath groups
         self._stages: dict[tuple[str, str, int], FlowTable] = {}
         self._scopes: dict[str, Scope] = {}
@@ -343,7 +343,7 @@ class FlowIndex:
         """
         if len(flows) > len(self.rows):
             return FlowIndex(southbound)
-        flows_by_owner = dict(self._flows_by_owner)
+        flows_by_owner = dict(self.flows_by_owner)
         copied = set[str]()
         rows = southbound.database.table("Logical_Flow")
         touched: dict[tuple[str, StageKey], set[str]] = {}
@@ -381,7 +381,7 @@ class FlowIndex:
             for owner in (datapath, *previous._groups.get(datapath, ())):
                 if (owner, key) in touched:
                     changed |= touched[owner, key]
-                    present.update(self._flows_by_owner[owner].get(key, ()))
+                    present.update(self.flows_by_owner[owner].get(key, ()))
             if changed:
                 stage.remove(changed)
             stage.index = self
@@ -395,7 +395,7 @@ class FlowIndex:
         if stage is None:
             stage = self._stages[key] = FlowTable(self, datapath, pipeline, table)
             tables_by_owner = (
-                self._flows_by_owner.get(owner, {})
+                self.flows_by_owner.get(owner, {})
                 for owner in (datapath.uuid, *self._groups.get(datapath.uuid, ()))
             )
             stage.add(uuid for owner in tables_by_owner for uuid in owner.get((pipeline, table), ()))

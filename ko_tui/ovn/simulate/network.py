@@ -10,8 +10,9 @@ checked with real packets by ``tests/lab/differential/real.py``.
 from __future__ import annotations
 
 import re
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import lru_cache
+from itertools import chain
 from typing import NamedTuple
 
 from ko_tui.ovn.language.actions import ActionCall, Assign, ResultCall
@@ -42,6 +43,7 @@ from ko_tui.ovn.simulate.southbound import (
     AllowedAddresses,
     Datapath,
     Port,
+    Southbound,
     Vip,
     parse_address,
     parse_mac,
@@ -148,6 +150,51 @@ def _balancers(table: Table) -> list[Balancer]:
     return balancers
 
 
+def load_balancers(southbound: Southbound) -> list[Balancer]:
+    """Return every address of every load balancer."""
+    return southbound.derived("Load_Balancer", _balancers)
+
+
+def _static_bindings(southbound: Southbound) -> dict[tuple[str, int, int], tuple[int, bool]]:
+    """Return (datapath, port key, address) -> MAC, and whether it counts before learned ones."""
+
+    def read(table: Table) -> dict[tuple[str, int, int], tuple[int, bool]]:
+        bindings = {}
+        for row in table.rows():
+            port = southbound.ports.get(row["logical_port"])
+            address = parse_address(row["ip"])
+            number = parse_mac(row["mac"])
+            if port is not None and address is not None and number is not None:
+                key = (port.datapath.uuid, port.tunnel_key, address)
+                bindings[key] = (number, bool(row["override_dynamic_mac"]))
+        return bindings
+
+    return southbound.derived("Static_MAC_Binding", read)
+
+
+def known_neighbours(southbound: Southbound) -> Iterator[tuple[str, int, int]]:
+    """Yield a port's name, an IP address behind it, and the MAC address that the nodes use for that."""
+    effects = NetworkEffects(southbound, Choices([]))
+    learned = ((uuid, *key) for uuid, datapath in southbound.datapaths.items() for key in datapath.neighbours)
+    for uuid, port, address in (*learned, *_static_bindings(southbound)):
+        datapath = southbound.datapaths[uuid]
+        yield datapath.ports[port].name, address, effects.macs(datapath, (port, address))[0]
+
+
+def entry_chassis(southbound: Southbound, datapath: Datapath, mac: int) -> int:
+    """Return the node where a packet for a MAC address enters from outside: a gateway of the switch, or any node.
+
+    A distributed floating IP has the MAC of its pod, so the physical network delivers its packets to that pod's node.
+    """
+    names = [
+        name for name in southbound.ports_with_mac(mac) if southbound.port_number(datapath, name) is None
+    ]
+    for port in datapath.ports.values():
+        if port.peer is not None:
+            names += [f"cr-{port.peer.name}", port.peer.name, port.name]
+    return next(filter(None, map(southbound.chassis_of, chain(names, southbound.ports))), NO_NODE)
+
+
 def _nat_target(action: ActionCall, key: ConnectionKey, is_snat: bool) -> ConnectionKey:
     """Return a packet's 5-tuple after ``ct_snat(ADDRESS)`` or ``ct_dnat(ADDRESS[, PORTS])``."""
     address = action.arguments["address"].value
@@ -166,7 +213,7 @@ class NetworkEffects(Effects):
     def macs(self, datapath: Datapath, neighbour: tuple[int, int]) -> Sequence[int]:
         """Return the MACs known for a port key and an address; ovn-trace does not read static ones."""
         learned = tuple(super().macs(datapath, neighbour))
-        static = self.southbound.derived("Static_MAC_Binding", self._static).get((datapath.uuid, *neighbour))
+        static = _static_bindings(self.southbound).get((datapath.uuid, *neighbour))
         if static is None:
             return learned
         static_mac, overrides = static
@@ -174,29 +221,13 @@ class NetworkEffects(Effects):
             self.choices.correct("static_mac")
         return (static_mac, *learned) if overrides else (*learned, static_mac)
 
-    def _static(self, table: Table) -> dict[tuple[str, int, int], tuple[int, bool]]:
-        """Return (datapath, port key, address) -> MAC, and whether it counts before learned ones."""
-        bindings = {}
-        for row in table.rows():
-            port = self.southbound.ports.get(row["logical_port"])
-            address = parse_address(row["ip"])
-            number = parse_mac(row["mac"])
-            if port is not None and address is not None and number is not None:
-                key = (port.datapath.uuid, port.tunnel_key, address)
-                bindings[key] = (number, bool(row["override_dynamic_mac"]))
-        return bindings
-
-    def balancers(self) -> list[Balancer]:
-        """Return every address of every load balancer."""
-        return self.southbound.derived("Load_Balancer", _balancers)
-
     def balancer(self, state: State) -> Balancer | None:
         """Return the load balancer of the original destination, which the flows saved in registers."""
         port = register(state, 2) & 0xFFFF
         v4 = state["eth.type"] == Eth.IP
         # Since 25.03 the address is in reg4 (northd.c).
         saved = [V4_MAPPED | register(state, number) for number in (1, 4)] if v4 else [state["xxreg1"]]
-        for balancer in self.balancers():
+        for balancer in load_balancers(self.southbound):
             vip = balancer.vip
             same_port = vip.port == port and balancer.protocol == state["nw_proto"]
             if vip.address in saved and vip.family == (4 if v4 else 6) and (same_port or not vip.port):
@@ -268,23 +299,12 @@ class NetworkWalker(Walker):
         self.effects.tracker = tracker
 
     def on_entry(self, datapath: Datapath, state: State) -> State:
-        """Place the packet on the node of its inport; for an external one, on a gateway of the switch or any node.
-
-        A port of type remote is on a node of another availability zone, so it counts as external. A distributed
-        floating IP has the MAC of its pod, so the physical network delivers its packets to that pod's node.
-        """
+        """Place the packet on the node of its inport. One of type remote is in another zone, so it is external."""
         port = datapath.ports.get(state["inport"] & 0xFFFF)
         southbound = self.southbound
         if port and port.type != "remote" and (chassis := southbound.chassis_of(port.name)):
             return state | {"chassis": chassis}
-        own = {candidate.name for candidate in datapath.ports.values()}
-        names = [name for name in southbound.ports_with_mac(state["eth.dst"]) if name not in own]
-        for candidate in datapath.ports.values():
-            if candidate.peer is not None:
-                names += [f"cr-{candidate.peer.name}", candidate.peer.name, candidate.name]
-        return state | {
-            "chassis": next(filter(None, map(southbound.chassis_of, [*names, *southbound.ports])), NO_NODE)
-        }
+        return state | {"chassis": entry_chassis(southbound, datapath, state["eth.dst"])}
 
     def flood_order(self, ports: Sequence[Port]) -> Sequence[Port]:
         """Return the ports in OVN's order: routers first (controller/physical.c)."""

@@ -1,0 +1,204 @@
+"""All connections of a network: each sender to every address, protocol, port and backend, with the first reply."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from copy import copy
+from functools import cached_property
+from ipaddress import IPv4Address, IPv6Address
+from typing import NamedTuple
+
+from ko_tui.ovn.addresses import parse_networks
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
+from ko_tui.ovn.sets.changes import changed_flows, has_same_topology, keep_unchanged_tables
+from ko_tui.ovn.sets.evaluation import Evaluation
+from ko_tui.ovn.sets.fields import OUTPORT
+from ko_tui.ovn.sets.hosts import Hosts, address_number
+from ko_tui.ovn.sets.labels import Labels, Numbering
+from ko_tui.ovn.sets.network import Network
+from ko_tui.ovn.sets.space import MAX_NODES, PacketSet, Space, Variable
+from ko_tui.ovn.sets.stacks import PROTOCOLS, Stacks
+from ko_tui.ovn.simulate.simulator import Simulator
+
+EXAMPLE_ADDRESS = {4: "198.51.100.1", 6: "2001:db8::1"}  # RFC 5737, RFC 3849
+_NOT_UNICAST = {4: "0.0.0.0/8,127.0.0.0/8,224.0.0.0/3", 6: "::/8,fe80::/10,ff00::/8"}
+_EXAMPLE_PORT = 80
+_MAX_PARTS = 16  # of an evaluation, after which an update begins again, to free the memory of the old ones
+
+
+class Connection(NamedTuple):
+    """One member of a set. ``sender`` is a position among the hosts, and ``backend`` is "" unless it is balanced."""
+
+    sender: int
+    source: str
+    destination: str
+    protocol: Protocol
+    port: int
+    source_port: int
+    backend: str
+    values: Mapping[Variable, int]
+
+
+class ConnectionSets:
+    """Evaluates sets of connections on demand, as nodes with empty connection tables treat them.
+
+    A connection that returns to its own sender is not covered: see :meth:`hairpins`. ``checkpoint`` is called often,
+    and may raise an error to cancel. Use it from one thread at a time, and combine sets within ``space.bounded()``.
+    The methods raise TooManyRulesError.
+    """
+
+    def __init__(
+        self,
+        simulator: Simulator,
+        hosts: Hosts | None = None,
+        *,
+        checkpoint: Callable[[], None] = lambda: None,
+        max_nodes: int = MAX_NODES,
+    ) -> None:
+        hosts = hosts or Hosts.of(simulator.southbound)
+        self.space = space = Space(hosts.family, len(hosts.senders), len(hosts.destinations), max_nodes)
+        self.network = Network(simulator, hosts.family)
+        self._checkpoint = checkpoint
+        none = space.none
+        self._empty = Evaluation(
+            none, Labels(space, Numbering(), none), Labels(space, Numbering(), none), none
+        )
+        self._set_hosts(hosts)
+
+    def _set_hosts(self, hosts: Hosts) -> None:
+        self.hosts = hosts
+        vars(self).pop("valid", None)
+        self._numbers = {address_number(text): number for number, text in enumerate(hosts.destinations)}
+        self._evaluations = {False: self._empty, True: self._empty}  # by whether they are of hairpins
+        with self.space.bounded():
+            self.stacks = Stacks(self.network, self.space, hosts)
+
+    def evaluate(self, connections: PacketSet | None = None) -> Evaluation:
+        """Return an evaluation that covers at least these connections, or all."""
+        return self._extend(self.space.all if connections is None else connections, is_hairpin=False)
+
+    def hairpins(self, connections: PacketSet) -> Evaluation:
+        """Return the evaluation in which each load balancer chooses the sender itself, without the replies.
+
+        It is valid where the sender is that backend. "Source equals destination" would be a very large set.
+        """
+        return self._extend(connections, is_hairpin=True)
+
+    def _extend(self, connections: PacketSet, *, is_hairpin: bool) -> Evaluation:
+        known = self._evaluations[is_hairpin]
+        with self.space.bounded():
+            if new := (connections & self.stacks.every) - known.covered:
+                known = known.extended(
+                    self.network, self.stacks, new, self._checkpoint, is_hairpin=is_hairpin
+                )
+        self._evaluations[is_hairpin] = known
+        return known
+
+    def updated(self, simulator: Simulator, hosts: Hosts | None = None) -> ConnectionSets:
+        """Return the connections of another state in the same space. New ``hosts`` must be as many as before.
+
+        If only flows and their sets differ, only the connections that match one of them are evaluated again.
+        """
+        other = copy(self)
+        other.network = Network(simulator, self.hosts.family, self.network)
+        keep_unchanged_tables(self.network, other.network)
+        if hosts not in (None, self.hosts) or not has_same_topology(self.network, other.network):
+            other._set_hosts(hosts or self.hosts)
+            return other
+        with self.space.bounded():
+            other._evaluations = {
+                key: self._unaffected(evaluation, other.network)
+                for key, evaluation in self._evaluations.items()
+            }
+        return other
+
+    def _unaffected(self, evaluation: Evaluation, new: Network) -> Evaluation:
+        if not 0 < len(evaluation.arrivals) < _MAX_PARTS:
+            return self._empty
+        tables = {visit.table for visit in evaluation.visits}
+        affected = self.space.none
+        for network, other in ((self.network, new), (new, self.network)):
+            matches = evaluation.matching(network, changed_flows(network, other, tables))
+            affected |= self.space.union(packets for _, packets in matches)
+        return evaluation.without(affected)
+
+    def from_senders(self, numbers: Iterable[int]) -> PacketSet:
+        """Return the connections of the senders at these positions."""
+        return self.space.among(Variable.SENDER, numbers)
+
+    def to(self, *addresses: str) -> PacketSet:
+        """Return the connections to some addresses, listed or not."""
+        return self.space.union(self.space.point(self._destination(address)) for address in addresses)
+
+    def on(self, protocol: Protocol, low: int = 1, high: int = MAX_PORT) -> PacketSet:
+        """Return the connections to an inclusive range of ports, or the pings."""
+        packets = self.space.equal(Variable.PROTOCOL, PROTOCOLS.index(protocol))
+        return (
+            packets if protocol is Protocol.ICMP else packets & self.space.between(Variable.PORT, low, high)
+        )
+
+    def values(
+        self, address: str, protocol: Protocol, port: int, source_port: int = DEFAULT_SOURCE_PORT
+    ) -> dict[Variable, int]:
+        """Return the variables that the connections of all senders to one port have in common."""
+        return self._destination(address) | {
+            Variable.PROTOCOL: PROTOCOLS.index(protocol),
+            Variable.PORT: port,
+            Variable.SOURCE_PORT: source_port,
+        }
+
+    def _destination(self, address: str) -> dict[Variable, int]:
+        value = address_number(address)
+        if value in self._numbers:
+            return {Variable.DESTINATION: self._numbers[value]}
+        return {Variable.DESTINATION: len(self.hosts.destinations), Variable.OUTSIDE: value}
+
+    @property
+    def to_outside(self) -> PacketSet:
+        """The connections to addresses that are not listed. Only those within :attr:`valid` count."""
+        return self.space.equal(Variable.DESTINATION, len(self.hosts.destinations))
+
+    @cached_property
+    def valid(self) -> PacketSet:
+        """The connections whose end outside, if they have one, has a unicast address that is not listed."""
+        space = self.space
+        invalid = space.among(Variable.OUTSIDE, self._numbers)
+        for network in parse_networks(_NOT_UNICAST[self.hosts.family]):
+            invalid |= space.equal(Variable.OUTSIDE, int(network.network_address), int(network.netmask))
+        clients = self.from_senders(n for n, sender in enumerate(self.hosts.senders) if sender.is_outside)
+        return self.stacks.every - (invalid & (clients | self.to_outside))
+
+    def reaching(self, ports: Iterable[str], connections: PacketSet) -> PacketSet:
+        """Return the connections whose request leaves by one of these logical ports, whatever happens to the reply."""
+        numbers = list(map(self.network.port_number, ports))
+        return connections & self.space.union(
+            arrival.fields.having(OUTPORT, arrival.packets, *numbers) & arrival.alive
+            for arrival in self.evaluate(connections).arrivals
+        )
+
+    def example(self, connections: PacketSet, near: Mapping[Variable, int] = {}) -> Connection | None:
+        """Return a valid member of a set, if possible with the bits of ``near`` or usual values; else None."""
+        if not (connections := connections & self.valid):
+            return None
+        hosts = self.hosts
+        usual = {
+            Variable.OUTSIDE: address_number(EXAMPLE_ADDRESS[hosts.family]),
+            Variable.PORT: _EXAMPLE_PORT,
+            Variable.SOURCE_PORT: DEFAULT_SOURCE_PORT,
+        }
+        values = self.space.member(connections, {**usual, **near})
+        del values[Variable.LABEL]
+        point = self.space.point(values)
+        outside = str((IPv4Address if hosts.family == 4 else IPv6Address)(values[Variable.OUTSIDE]))
+        sender = hosts.senders[values[Variable.SENDER]]
+        backends = next(iter(self.evaluate(point).backends.of(point)), ("",))
+        return Connection(
+            values[Variable.SENDER],
+            outside if sender.is_outside else sender.addresses[0],
+            outside if point <= self.to_outside else hosts.destinations[values[Variable.DESTINATION]],
+            PROTOCOLS[values[Variable.PROTOCOL]],
+            values[Variable.PORT],
+            values[Variable.SOURCE_PORT],
+            backends[min(values[Variable.BACKEND], len(backends) - 1)],
+            values,
+        )

@@ -1,0 +1,137 @@
+"""A southbound database for sets of packets. Ports are numbered across all datapaths, so a row is evaluated once."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable, Iterator, Sequence
+from itertools import groupby
+
+from ko_tui.ovn.language import match, symbols
+from ko_tui.ovn.language.actions import Action, UnknownAction
+from ko_tui.ovn.language.lexer import LanguageError
+from ko_tui.ovn.language.match_parser import parse
+from ko_tui.ovn.ovsdb.datapaths import datapath_groups
+from ko_tui.ovn.sets.fields import Bits
+from ko_tui.ovn.sets.flows import Flow, Level, Program, TableId, shape_of, without_clone
+from ko_tui.ovn.sets.labels import Numbering
+from ko_tui.ovn.sets.values import UnsupportedError
+from ko_tui.ovn.simulate.flow_columns import BODY_DECODER, ORIGIN_DECODER
+from ko_tui.ovn.simulate.flow_locations import locations_of_flow
+from ko_tui.ovn.simulate.matching import Scope
+from ko_tui.ovn.simulate.packet_state import locate_field
+from ko_tui.ovn.simulate.prerequisites import prerequisites
+from ko_tui.ovn.simulate.simulator import Simulator
+
+_ICMP_KEYS = {"tp_src": "icmp.type", "tp_dst": "icmp.code"}
+
+
+class Network:
+    """The flows of one IP family. It shares the numbers of ports, and what is parsed, with an ``earlier`` state."""
+
+    def __init__(self, simulator: Simulator, family: int, earlier: Network | None = None) -> None:
+        self.family = family
+        self.index = simulator.index
+        self.southbound = southbound = simulator.southbound
+        self.database = southbound.database
+        self.symbols = symbols.table(southbound.version)
+        if earlier and earlier.southbound.release != southbound.release:
+            earlier = None
+        self.names: Numbering[str] = earlier.names if earlier else Numbering("")
+        self._shapes: dict[Hashable, Program] = earlier._shapes if earlier else {}
+        self._programs: dict[str, Program] = earlier._programs if earlier else {}
+        self._matches: dict[str, Sequence[match.Expression]] = earlier._matches if earlier else {}
+        self.levels_by_table: dict[TableId, list[Level]] = {}
+        self.ports = {self.port_number(name): port for name, port in southbound.ports.items()}
+        self.datapaths = {datapath.tunnel_key: datapath for datapath in southbound.datapaths.values()}
+        owners = {**{uuid: [uuid] for uuid in southbound.datapaths}, **datapath_groups(self.database)}
+        self.owners = {
+            owner: [southbound.datapaths[uuid].tunnel_key for uuid in uuids if uuid in southbound.datapaths]
+            for owner, uuids in owners.items()
+        }
+        self.port_groups = defaultdict[str, tuple[str, ...]](tuple)
+        for name, ports in southbound.port_groups.items():
+            self.port_groups[name.partition("_")[2]] += ports  # after the key of its datapath
+        self.scope = Scope(
+            southbound.version, southbound.address_sets.get, self.port_groups.get, self.port_number, bool
+        )
+
+    def port_number(self, name: str) -> int:
+        """Return the number of a port or multicast group."""
+        return 0 if name == "none" else self.names.number(name)
+
+    def bits(self, field: match.FieldRef) -> Bits:
+        """Return where a field is stored. Raises UnsupportedError for one that only ovn-controller has."""
+        place = locate_field(self.southbound.version, field)
+        if place is None:
+            raise UnsupportedError(field.name)
+        key = _ICMP_KEYS[place.key] if field.name.startswith("icmp") else place.key
+        return Bits(key, place.shift, place.width)
+
+    def levels(self, table: TableId) -> Sequence[Level]:
+        """Return the flows of a table by falling priority. Of equal ones, that of ovn-trace comes first."""
+        if table not in self.levels_by_table:
+            flows = [flow for flow in self.flows(table) if flow.may_match(self.family)]
+            flows.sort(key=lambda flow: self.index.rank(flow.uuid, flow.priority))
+            by_priority = groupby(flows, lambda flow: flow.priority)
+            self.levels_by_table[table] = [Level.of(equal) for _, equal in by_priority]
+        return self.levels_by_table[table]
+
+    def flows(self, table: TableId) -> Iterator[Flow]:
+        """Yield all flows of a table."""
+        key = table.pipeline, table.number
+        for owner, tables in self.index.flows_by_owner.items():
+            uuids = tables.get(key)
+            if uuids and table.is_router in self._kinds(owner):
+                stage = self._stage(uuids[0])
+                yield from (self._flow(uuid, table, stage, owner) for uuid in uuids)
+
+    def flows_of_row(self, uuid: str) -> Iterator[Flow]:
+        """Yield the flow with a UUID, if there is one."""
+        for owner, (pipeline, number) in locations_of_flow(self.index.rows, uuid):
+            for is_router in self._kinds(owner):
+                yield self._flow(
+                    uuid, TableId(is_router, pipeline == "egress", number), self._stage(uuid), owner
+                )
+
+    def _kinds(self, owner: str) -> set[bool]:
+        return {self.datapaths[key].kind == "router" for key in self.owners.get(owner, ())[:1]}
+
+    def _stage(self, uuid: str) -> str:
+        ids = self.index.rows.struct(uuid, ORIGIN_DECODER).external_ids
+        return str(dict(ids[1]).get("stage-name", "")) if ids else ""
+
+    def _flow(self, uuid: str, table: TableId, stage: str, owner: str) -> Flow:
+        row = self.index.rows.struct(uuid, BODY_DECODER)
+        return Flow(uuid, table, stage, owner, row.priority, row.match, row.actions, row.compares_connection)
+
+    def terms(self, text: str) -> Sequence[match.Expression]:
+        """Return the terms of a match. OVN skips an invalid one; one with template variables may match any packet."""
+        terms = self._matches.get(text)
+        if terms is None:
+            try:
+                terms = match.terms(parse(text, version=self.southbound.version))
+            except LanguageError:
+                terms = (match.Boolean("^" in text),)
+            self._matches[text] = terms
+        return terms
+
+    def program(self, flow: Flow) -> Program:
+        """Return the actions of a flow; an UnknownAction if it cannot be read, or has template variables."""
+        text = flow.match if "^" in flow.match else flow.actions
+        program = self._programs.get(text)
+        if program is None:
+            actions = self._actions(text, flow.table)
+            shape = tuple(map(shape_of, actions))
+            if shape not in self._shapes:
+                needed = prerequisites(actions, self.symbols, any_family=not self.southbound.before("25.03"))
+                condition = " && ".join(f"({term})" for term in needed) or "1"
+                self._shapes[shape] = Program(actions, len(self._shapes), condition)
+            first = self._shapes[shape]
+            program = self._programs[text] = Program(actions, first.shape, first.prerequisites)
+        return program
+
+    def _actions(self, text: str, table: TableId) -> Sequence[Action]:
+        try:
+            return without_clone(self.index.actions(text, table.pipeline, table.number))
+        except LanguageError:
+            return [UnknownAction(text)]
