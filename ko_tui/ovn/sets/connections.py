@@ -11,7 +11,7 @@ from typing import NamedTuple
 from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
 from ko_tui.ovn.sets.changes import changed_flows, has_same_topology, keep_unchanged_tables
-from ko_tui.ovn.sets.evaluation import Evaluation
+from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.fields import OUTPORT
 from ko_tui.ovn.sets.hosts import Hosts, address_number
 from ko_tui.ovn.sets.labels import Labels, Numbering
@@ -42,8 +42,8 @@ class Connection(NamedTuple):
 class ConnectionSets:
     """Evaluates sets of connections on demand, as nodes with empty connection tables treat them.
 
-    A connection that returns to its own sender is not covered: see :meth:`hairpins`. ``checkpoint`` is called often,
-    and may raise an error to cancel. Use it from one thread at a time, and combine sets within ``space.bounded()``.
+    A connection that returns to its own sender is not covered: see ``Extent``. ``checkpoint`` is called often,
+    and may raise an error to cancel. Combine sets within ``space.bounded()``.
     The methods raise TooManyRulesError.
     """
 
@@ -69,30 +69,23 @@ class ConnectionSets:
         self.hosts = hosts
         vars(self).pop("valid", None)
         self._numbers = {address_number(text): number for number, text in enumerate(hosts.destinations)}
-        self._evaluations = {False: self._empty, True: self._empty}  # by whether they are of hairpins
+        self._evaluations = dict.fromkeys(Extent, self._empty)
         with self.space.bounded():
             self.stacks = Stacks(self.network, self.space, hosts)
+            self.from_inside = ~self.from_senders(
+                n for n, sender in enumerate(hosts.senders) if sender.is_outside
+            )
 
-    def evaluate(self, connections: PacketSet | None = None) -> Evaluation:
+    def evaluate(self, connections: PacketSet | None = None, extent: Extent = Extent.REPLIES) -> Evaluation:
         """Return an evaluation that covers at least these connections, or all."""
-        return self._extend(self.space.all if connections is None else connections, is_hairpin=False)
-
-    def hairpins(self, connections: PacketSet) -> Evaluation:
-        """Return the evaluation in which each load balancer chooses the sender itself, without the replies.
-
-        It is valid where the sender is that backend. "Source equals destination" would be a very large set.
-        """
-        return self._extend(connections, is_hairpin=True)
-
-    def _extend(self, connections: PacketSet, *, is_hairpin: bool) -> Evaluation:
-        known = self._evaluations[is_hairpin]
         with self.space.bounded():
-            if new := (connections & self.stacks.every) - known.covered:
-                known = known.extended(
-                    self.network, self.stacks, new, self._checkpoint, is_hairpin=is_hairpin
+            known = self._evaluations[extent]
+            wanted = self.stacks.every if connections is None else self.stacks.every & connections
+            if new := wanted - known.covered:
+                self._evaluations[extent] = known.extended(
+                    self.network, self.stacks, new, self._checkpoint, extent
                 )
-        self._evaluations[is_hairpin] = known
-        return known
+            return self._evaluations[extent]
 
     def updated(self, simulator: Simulator, hosts: Hosts | None = None) -> ConnectionSets:
         """Return the connections of another state in the same space. New ``hosts`` must be as many as before.
@@ -165,15 +158,16 @@ class ConnectionSets:
         invalid = space.among(Variable.OUTSIDE, self._numbers)
         for network in parse_networks(_NOT_UNICAST[self.hosts.family]):
             invalid |= space.equal(Variable.OUTSIDE, int(network.network_address), int(network.netmask))
-        clients = self.from_senders(n for n, sender in enumerate(self.hosts.senders) if sender.is_outside)
-        return self.stacks.every - (invalid & (clients | self.to_outside))
+        return self.stacks.every - (invalid & (~self.from_inside | self.to_outside))
 
-    def reaching(self, ports: Iterable[str], connections: PacketSet) -> PacketSet:
+    def reaching(
+        self, ports: Iterable[str], connections: PacketSet, extent: Extent = Extent.REPLIES
+    ) -> PacketSet:
         """Return the connections whose request leaves by one of these logical ports, whatever happens to the reply."""
         numbers = list(map(self.network.port_number, ports))
         return connections & self.space.union(
             arrival.fields.having(OUTPORT, arrival.packets, *numbers) & arrival.alive
-            for arrival in self.evaluate(connections).arrivals
+            for arrival in self.evaluate(connections, extent).arrivals
         )
 
     def example(self, connections: PacketSet, near: Mapping[Variable, int] = {}) -> Connection | None:

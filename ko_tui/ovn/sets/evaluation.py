@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from enum import Enum, auto
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -18,6 +19,16 @@ from ko_tui.ovn.sets.pipelines import Pipelines, Visit
 from ko_tui.ovn.sets.space import PacketSet
 from ko_tui.ovn.sets.stacks import Stacks
 from ko_tui.ovn.sets.traffic import Backends, Traffic
+
+
+class Extent(Enum):
+    """What is evaluated of a connection."""
+
+    REPLIES = auto()  # its request and the reply
+    REQUESTS = auto()
+    HAIRPINS = auto()
+    """The request if a load balancer chooses the sender itself. That is valid where the sender is the backend; as a
+    set, "source equals destination" would be very large. A node learns the flows for the reply from the request."""
 
 
 class Arrival(NamedTuple):
@@ -77,17 +88,16 @@ class Evaluation(Struct, frozen=True):
         stacks: Stacks,
         packets: PacketSet,
         checkpoint: Callable[[], None],
-        *,
-        is_hairpin: bool,
+        extent: Extent,
     ) -> Evaluation:
         """Return the evaluation with further connections."""
         space = self.endings.space
         endings = Labels(space, self.endings.numbering, space.none)
         backends = Labels(space, self.backends.numbering, space.none)
         traffic = Traffic(network, stacks.first.copy(), endings, backends)
-        traffic.is_hairpin = is_hairpin
+        traffic.is_hairpin = extent is Extent.HAIRPINS
         pipelines = Pipelines(traffic, checkpoint)
-        arrival = _exchange(traffic, pipelines, stacks, packets)
+        arrival = _exchange(traffic, pipelines, stacks, packets, extent)
         endings.relation |= self.endings.relation
         backends.relation |= self.backends.relation
         return Evaluation(
@@ -100,7 +110,9 @@ class Evaluation(Struct, frozen=True):
         )
 
 
-def _exchange(traffic: Traffic, pipelines: Pipelines, stacks: Stacks, packets: PacketSet) -> Arrival:
+def _exchange(
+    traffic: Traffic, pipelines: Pipelines, stacks: Stacks, packets: PacketSet, extent: Extent
+) -> Arrival:
     """Give each connection its ending, and return where the requests arrive."""
     traffic.end(Fate.UNRESOLVED, packets & stacks.unresolved)
     left = pipelines.run(packets - stacks.unresolved)
@@ -111,7 +123,7 @@ def _exchange(traffic: Traffic, pipelines: Pipelines, stacks: Stacks, packets: P
     received = stacks.received(arrived, requests)
     accepted = stacks.accepted(arrived, received)
     complete = requests
-    if not traffic.is_hairpin:  # a node learns the flows for the reply of a hairpin from its request
+    if extent is Extent.REPLIES:
         unresolved = stacks.reply(traffic, received)
         traffic.end(Fate.UNRESOLVED, unresolved)
         complete = (requests - received) | _returned(traffic, stacks, pipelines.run(received - unresolved))

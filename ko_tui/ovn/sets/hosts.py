@@ -12,7 +12,10 @@ from ko_tui.ovn.simulate.southbound import Southbound, parse_address, parse_mac
 
 
 class Link(NamedTuple):
-    """A sender's routes: directly to the ports in its ``network``, and otherwise to ``gateway_mac``. Each may be ""."""
+    """A sender's routes: directly to its ``network``, and otherwise to ``gateway_mac`` if it has one.
+
+    Without a network, it sends directly to the ports of its switch. On a physical network, every address resolves.
+    """
 
     network: str = ""
     gateway_mac: str = ""
@@ -53,7 +56,7 @@ class Hosts(NamedTuple):
             if (peer := ports[name].peer) and ports[name].datapath.kind == "router"
         }
         senders = [
-            Sender(name, mac, addresses, links.get(ports[name].datapath, Link(ANY_NETWORK[family])))
+            Sender(name, mac, addresses, links.get(ports[name].datapath, Link()))
             for name, mac, addresses in addressed
             if not ports[name].type
         ]
@@ -61,9 +64,6 @@ class Hosts(NamedTuple):
         vips = (balancer.vip.text for balancer in load_balancers(southbound) if balancer.vip.family == family)
         own = (address for sender in senders for address in sender.addresses)
         return cls(family, senders, list(dict.fromkeys((*own, *vips))))
-
-
-ANY_NETWORK = {4: "0.0.0.0/0", 6: "::/0"}
 
 
 def port_addresses(southbound: Southbound, family: int) -> Iterator[tuple[str, str, tuple[str, ...]]]:

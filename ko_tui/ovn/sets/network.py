@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
-from itertools import groupby
+from itertools import groupby, takewhile
 
 from ko_tui.ovn.language import match, symbols
 from ko_tui.ovn.language.actions import Action, UnknownAction
@@ -84,6 +84,14 @@ class Network:
             if uuids and table.is_router in self._kinds(owner):
                 stage = self._stage(uuids[0])
                 yield from (self._flow(uuid, table, stage, owner) for uuid in uuids)
+
+    def acls(self) -> Iterator[Flow]:
+        """Yield the flows in the tables of ACLs."""
+        keys = {key for tables in self.index.flows_by_owner.values() for key in tables}
+        for pipeline, number in sorted(keys):
+            yield from takewhile(
+                lambda flow: flow.is_acl, self.flows(TableId(False, pipeline == "egress", number))
+            )
 
     def flows_of_row(self, uuid: str) -> Iterator[Flow]:
         """Yield the flow with a UUID, if there is one."""

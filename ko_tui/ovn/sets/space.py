@@ -6,6 +6,7 @@ combined, whichever table or database they come from.
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from enum import IntEnum, auto
@@ -87,6 +88,7 @@ class Space:
             Variable.SENDER: senders.bit_length(),
         }
         self._manager = BCDDManager(max_nodes, _CACHE_ENTRIES, 1)
+        self._lock = threading.RLock()
         self._max_nodes = max_nodes
         self._levels = {variable: self._manager.add_vars(width) for variable, width in self.widths.items()}
         self._collect_at = _GARBAGE
@@ -98,9 +100,10 @@ class Space:
 
     @contextmanager
     def bounded(self) -> Iterator[None]:
-        """Raise TooManyRulesError if the sets of the block do not fit into the node table."""
+        """Let other threads wait, and raise TooManyRulesError if the sets of the block fill the node table."""
         try:
-            yield
+            with self._lock:
+                yield
         except DDMemoryError:
             raise TooManyRulesError(
                 tr("The connections do not fit into {count:,} diagram nodes.", count=self._max_nodes),

@@ -34,6 +34,7 @@ from ko_tui.ovn.sets.space import PacketSet, Space, Variable
 from ko_tui.ovn.sets.traffic import Traffic
 from ko_tui.ovn.sets.values import Cases, Free, Source, Value
 from ko_tui.ovn.simulate.network import NetworkWalker, entry_chassis
+from ko_tui.ovn.simulate.options import ASSUMED_MAC
 from ko_tui.ovn.simulate.packet_state import Eth, Proto
 from ko_tui.ovn.simulate.southbound import parse_mac
 
@@ -61,6 +62,9 @@ class Stacks:
         self._macs = {port: parse_mac(each.mac) or 0 for port, each in inside.items()}
         self._link_of = {port: self._link_number(network, each) for port, each in inside.items()}
         self._neighbours = self._find_neighbours(network)
+        self._physical = {
+            port.datapath.tunnel_key for port in network.ports.values() if port.type == "localnet"
+        }
         self.first = Fields(space)
         self._write_senders(network, senders)
         self._write_headers()
@@ -149,7 +153,11 @@ class Stacks:
                 (int(each.network_address), int(each.netmask)) for each in parse_networks(link.network)
             ]
             on_link = packets & fields.among(destination, packets, networks)
-            found = fields.look_up(ETH_DST, destination, self._neighbours[switch], on_link)
+            found = on_link if switch in self._physical else self._space.none
+            fields.write(ETH_DST, found, parse_mac(ASSUMED_MAC) or 0)
+            found |= fields.look_up(
+                ETH_DST, destination, self._neighbours[switch], on_link if networks else packets
+            )
             unresolved.append((on_link if link.gateway_mac else packets) - found)
         return self._space.union(unresolved)
 

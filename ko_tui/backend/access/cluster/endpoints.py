@@ -124,6 +124,11 @@ class Endpoint(Struct, frozen=True):
         return next((nic for nic in self.attached if nic.has_default_route and nic.ips), self)
 
 
+def has_own_port(endpoint: Endpoint) -> bool:
+    """Return whether a trace can start at an endpoint. A pod on the host network is its node."""
+    return bool(endpoint.lsp) and not endpoint.why_untraceable and not endpoint.host_network
+
+
 def by_address(endpoints: Iterable[Endpoint]) -> dict[str, list[Endpoint]]:
     """Return the endpoints that have each address. Those outside of OVN are skipped, since they share their node's."""
     owners: dict[str, list[Endpoint]] = {}

@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from typing import TYPE_CHECKING
+
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import allowed_ports, first_port
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
-from ko_tui.backend.paths.reach.blockers import ProtocolPort, count_blocked
-from ko_tui.backend.paths.reach.classes import has_own_port
-from ko_tui.backend.paths.reach.reachability import MIN_SOURCES_TO_GROUP, Reachability
+from ko_tui.backend.paths.reach.reachability import Reachability
+from ko_tui.backend.paths.reach.tracer import TargetPort
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.priorities import acl_use
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.packet import Protocol
+
+if TYPE_CHECKING:
+    from ko_tui.ovn.sets.endings import Ending
 
 
 class PolicyCheck:
@@ -28,16 +36,13 @@ class PolicyCheck:
         self._allowed = allowed_ports(cluster)
         self._is_whole = tracer.is_whole
         self.endpoints = list(filter(has_own_port, tracer.endpoints.values()))
-        is_grouped = tracer.is_whole or len(self.endpoints) >= MIN_SOURCES_TO_GROUP
-        self._blockers = tracer.blockers(self._port_of) if is_grouped else None
+        self._tracer = tracer
+        tracer.expected = [TargetPort(endpoint, *self._port_of(endpoint)) for endpoint in self.endpoints]
 
     @background_work()
     def finding(self, endpoint: Endpoint) -> Finding | None:
         """Return a finding for the policy that blocks the most sources of one of the ``endpoints``."""
-        if self._blockers is None:
-            blocked = count_blocked(self._cluster, self.endpoints, endpoint, self._port_of(endpoint))
-        else:
-            blocked = self._blockers.of(endpoint)
+        blocked = self.blocked(endpoint)
         if not blocked:
             return _unchecked_policy(self._cluster, endpoint)
         policy = min(blocked, key=lambda name: (-blocked[name], name))
@@ -54,7 +59,17 @@ class PolicyCheck:
         advice = tr("See which sources, and by which rule: ko-tui reach {pod} {port}", **facts)
         return Finding(Severity.INFO, "connection.blocked", title, evidence, next_step=advice, facts=facts)
 
-    def _port_of(self, endpoint: Endpoint) -> ProtocolPort:
+    def blocked(self, endpoint: Endpoint) -> Counter[str]:
+        """Return how many sources each policy blocks. Their own egress policies and subnets do not count."""
+        results = self._tracer.first_packets(TargetPort(endpoint, *self._port_of(endpoint)), _may_count)
+        blocked = Counter[str]()
+        for sources, example in results.parts():
+            policy = example.reach.cause if example.reach.key in ("acl", "nic_sends") else None
+            if policy and not _is_of_source(policy, endpoint, example.is_egress):
+                blocked[_name_of(policy)] += sources.bit_count()
+        return blocked
+
+    def _port_of(self, endpoint: Endpoint) -> tuple[Protocol, int]:
         return first_port(endpoint, self._allowed) or (Protocol.ICMP, 0)
 
     def _count(self) -> int:
@@ -62,6 +77,30 @@ class PolicyCheck:
         if self._is_whole:
             return len(self.endpoints)
         return sum(map(has_own_port, self._cluster.inventory().endpoints))
+
+
+def _may_count(ending: Ending) -> bool:
+    """Return False for a request that no ACL drops, or the egress rules of a NetworkPolicy do."""
+    if ending.acl is None:
+        return bool(ending.unsupported)
+    acl = ending.acl
+    return (
+        acl.table.is_egress
+        or acl_use(Stage(acl.table.number, acl.stage, match=acl.match, priority=acl.priority))
+        != "acl_np_drop"
+    )
+
+
+def _is_of_source(policy: ObjectRef, destination: Endpoint, is_egress: bool) -> bool:
+    if policy.kind == "Subnet":
+        return policy.name != destination.switch
+    return is_egress and policy.kind in ("NetworkPolicy", "SecurityGroup")
+
+
+def _name_of(cause: ObjectRef) -> str:
+    """Return the path of a policy. A row of OVN, which is named by a priority or a UUID, also gets its kind."""
+    is_row = cause.kind == "ACL" or cause.path.isdecimal()
+    return f"{cause.kind} {cause.path}".strip() if is_row else cause.path or cause.kind
 
 
 def _unchecked_policy(cluster: Cluster, endpoint: Endpoint) -> Finding | None:

@@ -8,7 +8,7 @@ from functools import cached_property
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint
+from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, has_own_port
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.commands.inventory.row_state import RowState
 from ko_tui.backend.commands.status.connections import PodConnections
@@ -31,7 +31,6 @@ from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Port
-from ko_tui.backend.paths.reach.classes import has_own_port
 from ko_tui.i18n import english, tr
 
 NetworkStates = dict[str, Finding]

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address, has_own_port
 from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -35,10 +35,10 @@ from ko_tui.backend.model.state.controller_flags import disabling_flag
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.backend.paths.reach.classes import has_own_port
 from ko_tui.backend.paths.reach.intent import SWITCH_LB_RULE, is_blocked_by_policy
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.reach.tracer import TargetPort
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
@@ -69,11 +69,19 @@ def trace_connections(
         if endpoint.kind != "node" and has_own_port(endpoint) and endpoint.phase != "Pending"
         if is_source(endpoint)
     ]
+    tracer.expected = list(_expected(list(tracer.endpoints.values()), pods))
     targets = _Targets(cluster, tracer, pods)
     with collecting_crashes() as crashes:
         outcomes = [run_check(trace) for trace in (targets.gateways, targets.dns, targets.api_server)]
     checks = [check for check in outcomes if isinstance(check, TargetCheck) and check.traced]
     return PodConnections(checks, crashes=crashes)
+
+
+def _expected(endpoints: Sequence[Endpoint], pods: Iterable[Endpoint]) -> Iterator[TargetPort]:
+    for address in {pod.gateway.partition(",")[0] for pod in pods if pod.gateway}:
+        yield TargetPort(Endpoint("address", address, ips=(address,)), Protocol.ICMP, 0)
+    for service in target_services(endpoints):
+        yield from (TargetPort(service, port.protocol, port.number) for port in service_ports(service))
 
 
 class _Targets:
@@ -196,7 +204,9 @@ class _Targets:
             return TargetCheck(target)
         request = TraceRequest(EVERY_SOURCE, destination.key, protocol, dst_port=port)
         with step(N_("connections: {done:,} of {count:,} traced")) as counter:
-            results = self._tracer.between(request, pods, destination, on_progress=counter.update)
+            results = list(
+                self._tracer.results(request, self._tracer.roster.mask(pods), destination, counter.update)
+            )
         if counter.done < counter.count:
             raise RequestCancelledError(tr("Stopped before the result was complete."))
         is_degraded = any(result.partly and not is_blocked_by_policy(result) for result in results)

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
-from itertools import groupby
+from operator import attrgetter
 from typing import Literal, get_args
 
 from msgspec import Struct, field
-from msgspec.structs import astuple, replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -20,13 +19,21 @@ from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach, ReachState
+from ko_tui.backend.paths.reach.results import Results
+from ko_tui.backend.paths.reach.tracer import TargetPort
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, english
-from ko_tui.ovn.simulate.port_masks import mask_of, set_bits
+from ko_tui.util.bit_masks import merge_masks
 
 Grouping = Literal["namespace", "subnet", "node", "pod"]
 GROUPINGS: tuple[Grouping, ...] = get_args(Grouping)
+_GROUP_OF: Mapping[Grouping, Callable[[Endpoint], str]] = {
+    "namespace": attrgetter("namespace"),
+    "subnet": attrgetter("switch"),
+    "node": attrgetter("node"),
+    "pod": attrgetter("display_key"),
+}
 _FEW_TARGETS = 20  # for more Services, one list of all EndpointSlices replaces a request for each
 
 
@@ -50,62 +57,47 @@ class GridCell(Struct, frozen=True):
     states: tuple[tuple[ReachState, int], ...] = ()
     only_ovn: int = 0
 
-    @classmethod
-    def of(cls, results: Sequence[Reach]) -> GridCell:
-        verdicts = Counter(reach.reached for reach in results)
-        states = tuple(sorted(Counter(reach.state for reach in results).items()))
-        only_ovn = sum(reach.only_ovn for reach in results)
-        return _shared_cell(len(results), verdicts[True], verdicts[None], states, only_ovn)
+
+_Kind = tuple[ReachState, bool | None, bool]
+"""The state, ``reached`` and ``only_ovn`` of a result."""
 
 
-_shared_cell = lru_cache(maxsize=4096)(GridCell)  # most cells of a large grid are equal
-
-
-class PackedResults:
-    """The results for one destination, with one bit for each source. A grid has too many to keep an object for each.
-
-    ``endpoints`` are sorted by key, and ``numbers`` has their positions. The order of ``results`` is kept.
-    """
-
-    def __init__(
-        self,
-        results: Iterable[Reach],
-        endpoints: Sequence[Endpoint],
-        numbers: Mapping[str, int],
-        checked_nodes: Container[str],
-    ) -> None:
-        self._checked_nodes = checked_nodes
-        self._endpoints = endpoints
-        self._runs: list[
-            tuple[Reach, int, int]
-        ] = []  # a result, its source's number, and the mask from there on
-        for _, equal in groupby(results, key=_without_source):
-            run = list(equal)
-            first = numbers[run[0].source.key]
-            self._runs.append((run[0], first, mask_of(numbers[result.source.key] - first for result in run)))
-
-    def __iter__(self) -> Iterator[Reach]:
-        for result, first, mask in self._runs:
-            for offset in set_bits(mask):
-                yield replace(result, source=self._endpoints[first + offset]).checked_on(self._checked_nodes)
-
-
-def _without_source(result: Reach) -> tuple[object, ...]:
-    return astuple(result)[1:]
+@lru_cache(maxsize=4096)  # most cells of a large grid are equal
+def _cell(kinds: tuple[_Kind, ...], counts: tuple[int, ...]) -> GridCell:
+    states = Counter[ReachState]()
+    verdicts = Counter[bool | None]()
+    only_ovn = 0
+    for (state, reached, is_only_ovn), count in zip(kinds, counts, strict=True):
+        states[state] += count
+        verdicts[reached] += count
+        only_ovn += count * is_only_ovn
+    return GridCell(sum(counts), verdicts[True], verdicts[None], tuple(sorted((+states).items())), only_ovn)
 
 
 class GridColumn(Struct, frozen=True):
     """The results of all sources for one Service. ``problem`` is why none could be traced."""
 
     target: GridTarget
-    results: Iterable[Reach] = ()
+    results: Results
     problem: str = ""
     _cells: dict[Grouping, dict[str, GridCell]] = field(default_factory=dict)  # a cache
 
     def cells(self, by: Grouping) -> dict[str, GridCell]:
         """Return the cell of each group that has sources, by the group's name."""
         if by not in self._cells:
-            self._cells[by] = {name: GridCell.of(results) for name, results in self.groups(by).items()}
+            masks = merge_masks(
+                ((reach.state, reach.reached, reach.only_ovn), mask)
+                for mask, reach in self.results.by_state()
+            )
+            groups = self.results.roster.groups(_GROUP_OF[by])
+            counts = zip(
+                *([(mask & group).bit_count() for group in groups.values()] for mask in masks.values()),
+                strict=True,
+            )
+            kinds = tuple(masks)
+            self._cells[by] = {
+                name: _cell(kinds, row) for name, row in zip(groups, counts, strict=False) if any(row)
+            }
         return self._cells[by]
 
     def groups(self, by: Grouping) -> dict[str, list[Reach]]:
@@ -117,7 +109,7 @@ class GridColumn(Struct, frozen=True):
 
     def of(self, by: Grouping, name: str) -> list[Reach]:
         """Return the results of one cell."""
-        return [reach for reach in self.results if group_of(reach.source, by) == name]
+        return list(self.results.only(self.results.roster.groups(_GROUP_OF[by]).get(name, 0)))
 
 
 class GroupSummary(Struct, frozen=True):
@@ -142,15 +134,7 @@ class ServiceSummary(Struct, frozen=True):
 
 def group_of(source: Endpoint, by: Grouping) -> str:
     """Return the name of the group that a source belongs to."""
-    match by:
-        case "namespace":
-            return source.namespace
-        case "subnet":
-            return source.switch
-        case "node":
-            return source.node
-        case "pod":
-            return source.display_key
+    return _GROUP_OF[by](source)
 
 
 def group_names(columns: Iterable[GridColumn], by: Grouping) -> list[str]:
@@ -187,24 +171,22 @@ def reach_grid(
 ) -> Iterator[GridColumn]:
     """Yield the column of each target as soon as it is traced, until cancelled. Raises ClusterError kinds."""
     cancel = cancel or Cancel()
-    reachability = Reachability(
-        cluster, cancel=cancel, nodes=nodes, services=[target.service for target in targets]
-    )
+    reachability = Reachability(cluster, cancel=cancel, nodes=nodes)
+    reachability.expected = [
+        TargetPort(each.service, each.request.protocol, each.request.dst_port) for each in targets
+    ]
     if len(targets) > _FEW_TARGETS:
         list_in_parallel(cluster, ["EndpointSlice"])
-    endpoints = sorted(reachability.endpoints.values(), key=lambda endpoint: endpoint.key)
-    numbers = {endpoint.key: number for number, endpoint in enumerate(endpoints)}
+    sources = 0
     with step(N_("{done:,} of {count:,} Services traced"), len(targets)) as counter:
         for target in targets:
             if cancel.cancelled:
                 return
             try:
-                results = reachability.to(target.request, is_source=is_source)
-                column = GridColumn(
-                    target, PackedResults(results, endpoints, numbers, reachability.checked_nodes)
-                )
+                sources = sources or reachability.sources(target.service, is_source)
+                column = GridColumn(target, reachability.results(target.request, sources, target.service))
             except (ClusterError, UsageError) as error:
-                column = GridColumn(target, problem=error.what)
+                column = GridColumn(target, Results(reachability.roster, target.service), error.what)
             if not cancel.cancelled:  # otherwise it has only some of the sources
                 yield column
             counter.done += 1

@@ -22,6 +22,8 @@ from ko_tui.backend.network.policies.written_rows.differences import PolicyDiffe
 from ko_tui.backend.network.row_checks import filter_subjects
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.reach.results import Results
+from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import join, tr
 
@@ -68,25 +70,37 @@ def failed_comparison(cluster: Cluster) -> list[Finding]:
 
 
 def with_policy_differences(
-    cluster: Cluster,
-    differences: PolicyDifferences,
-    results: list[Reach],
-    request: TraceRequest,
-    destination: Endpoint,
-    endpoints: Mapping[str, Endpoint],
-) -> list[Reach]:
+    cluster: Cluster, differences: PolicyDifferences, results: Results, request: TraceRequest
+) -> Results:
     """Return the results with a warning for those that connect, and a further reason for those that an ACL blocks.
 
     The verdicts stay those of the flows.
     """
-    pods = dict.fromkeys(backend_pods(cluster, destination).values())
-    receivers = [endpoints[key] for key in pods if key in endpoints] or [destination]
+    if not differences:
+        return results
+    roster = results.roster
+    pods = dict.fromkeys(backend_pods(cluster, results.destination).values())
+    receivers = [roster.endpoints[key] for key in pods if key in roster.endpoints] or [results.destination]
     finding_of = cache(PolicyDifference.connection_finding)
     marked = []
-    for result in results:
-        difference = next(_differences_of(differences, result, receivers, request.family or 0), None)
-        marked.append(result if difference is None else _marked(result, finding_of(difference)))
-    return marked
+    for result in results.only(_concerned(differences, roster, receivers)):
+        if difference := next(_differences_of(differences, result, receivers, request.family or 0), None):
+            marked.append(_marked(result, finding_of(difference)))
+    return results.with_results(marked)
+
+
+def _concerned(differences: PolicyDifferences, roster: Roster, receivers: Sequence[Endpoint]) -> int:
+    """Return the mask of the sources whose connections to some receivers may meet a difference."""
+    if any(
+        end in differences for receiver in receivers for end in (_ANY_PEER, receiver.pod_key, *receiver.ips)
+    ):
+        return roster.all
+    mask = roster.with_nics
+    for end in differences:
+        mask |= (
+            roster.same_host(roster.endpoints[end]) if end in roster.endpoints else roster.with_address(end)
+        )
+    return mask
 
 
 def _differences_of(

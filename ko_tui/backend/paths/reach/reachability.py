@@ -1,17 +1,19 @@
 """Find which pods, VMs and nodes reach a destination.
 
-Packets are simulated locally, and only one source is traced for all that the flows treat alike, so thousands of
-sources take seconds.
+A few sources are traced one by one. For more, ``survey.py`` finds how all connections end, and traces one of each kind.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from ipaddress import ip_address
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.progress import raise_if_cancelled
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.backend.model.budget import MAX_POD_EXECS
 from ko_tui.backend.model.checks import check_subjects
@@ -23,28 +25,35 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_nodes, backend_pods
-from ko_tui.backend.network.services.proxy import proxy_class, service_proxy
 from ko_tui.backend.paths.diagnosis.cause import Blocker, find_cause
-from ko_tui.backend.paths.reach.backend_traces import ServiceClasses
-from ko_tui.backend.paths.reach.blockers import Blockers, ProtocolPort
-from ko_tui.backend.paths.reach.classes import EndpointClasses, has_own_port
-from ko_tui.backend.paths.reach.policy_rows import read_policy_differences, with_policy_differences
-from ko_tui.backend.paths.reach.result import Reach, for_sources
-from ko_tui.backend.paths.reach.tracer import DestinationTracer
+from ko_tui.backend.paths.reach.policy_rows import (
+    PolicyDifferences,
+    read_policy_differences,
+    with_policy_differences,
+)
+from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.reach.results import Example, Leg, Results
+from ko_tui.backend.paths.reach.roster import Roster
+from ko_tui.backend.paths.reach.tracer import DestinationTracer, TargetPort
 from ko_tui.backend.paths.trace.default_port import with_default_port
-from ko_tui.backend.paths.trace.request import TraceRequest, check_request
-from ko_tui.backend.paths.trace.simulator_cache import load_simulator
+from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request
 from ko_tui.errors import UsageError
-from ko_tui.i18n import english, tr
+from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.simulate.port_masks import lowest_bit
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, DEFAULT_TTL, IP_PROTOCOLS, TCP_SYN
+from ko_tui.util.bit_masks import lowest_bit
+
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.reach.survey import Survey
+    from ko_tui.ovn.sets.endings import Ending
 
 MIN_SOURCES_TO_GROUP = 30
-_WORST_FIRST = {False: 0, None: 1, True: 2}
+MIN_PAIRS_TO_GROUP = 1000  # of fewer sources and many destinations
 
 OnProgress = Callable[[int, int], None]
 """Gets the number of finished items, and their total."""
 EndpointFilter = Callable[[Endpoint], bool]
+EndingFilter = Callable[["Ending"], bool]
 
 
 def any_endpoint(_endpoint: Endpoint) -> bool:
@@ -66,17 +75,20 @@ def reach(
 ) -> list[Reach]:
     """Return which sources reach one destination. See :meth:`Reachability.to` and :meth:`Reachability.confirm`."""
     reachability = Reachability(cluster, cancel=cancel, nodes=nodes)
-    results = reachability.to(request, is_source=is_source, on_progress=on_progress)
-    checked = reachability.checked_nodes
-    return [reachability.confirm(request, result).checked_on(checked) for result in results]
+    destination = find_destination(cluster, check_request(request).destination, request.namespace)
+    results = reachability.results(
+        request, reachability.sources(destination, is_source), destination, on_progress
+    )
+    return [reachability.confirm(request, result) for result in results]
 
 
 def reach_from(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tuple[Reach, Blocker]:
     """Return whether one source reaches a destination, and what stops its packets. Raises KoError kinds."""
     request = replace(check_request(request), engine="local")
     destination = find_destination(cluster, request.destination, request.namespace)
-    endpoints = {endpoint.key: endpoint for endpoint in cluster.inventory().endpoints}
-    result, check, *_ = DestinationTracer(cluster, request, destination, endpoints).trace(source)
+    roster = Roster(cluster.inventory().endpoints)
+    example, check = DestinationTracer(cluster, request, destination, roster).trace(source)
+    result = example.reach
     cause = check.cause
     if cause is None and check.last_lost is not None:
         cause = find_cause(check.last_lost.traced, check.last_lost.model)
@@ -93,7 +105,7 @@ class Reachability:
 
     Use one instance for all destinations: what they share takes longer than a destination does. Without ``reasons``,
     the results name the policy that stops the packets, but not its rule. Only the ``nodes`` of a limit are queried.
-    ``endpoints`` take the place of all those of the cluster. Destinations among ``services`` share their traces.
+    ``endpoints`` take the place of all those of the cluster. Set ``expected`` to the targets that will follow.
     """
 
     def __init__(
@@ -104,7 +116,6 @@ class Reachability:
         reasons: bool = True,
         nodes: NodeLimit | None = None,
         endpoints: Iterable[Endpoint] | None = None,
-        services: Sequence[Endpoint] = (),
     ) -> None:
         self.nodes = nodes or NodeLimit(cluster)
         self._cluster = cluster
@@ -115,77 +126,96 @@ class Reachability:
             _prefetch_for_reasons(cluster, cancel)
         if endpoints is None:
             endpoints = cluster.inventory(cancel=cancel).endpoints
-        self.endpoints = {endpoint.key: endpoint for endpoint in endpoints}
-        self.checked_nodes = frozenset[str]()  # for the last destination; see Reach.checked_on
-        self._classes: EndpointClasses | None = None
-        self._services = services
-        self._service_classes: ServiceClasses | None = None
-        self._unread_receivers: dict[
-            str, int
-        ] = {}  # destination -> nodes of its endpoints that were left out
+        self.roster = Roster(list(endpoints))
+        self.endpoints = self.roster.endpoints
+        self.expected: Sequence[TargetPort] = ()
+        self._surveys: dict[tuple[int, EndingFilter | None], Survey] = {}
+        self._unread_receivers: dict[str, int] = {}  # for each destination, the nodes that were left out
 
-    def to(
-        self,
-        request: TraceRequest,
-        *,
-        is_source: EndpointFilter = any_endpoint,
-        on_progress: OnProgress = ignore_progress,
-    ) -> list[Reach]:
+    def to(self, request: TraceRequest, *, is_source: EndpointFilter = any_endpoint) -> list[Reach]:
         """Trace a request from every endpoint that ``is_source`` selects. The request's own source is ignored.
 
-        Sources that cannot connect come first. If cancelled, return the results so far. Raises UsageError if there is
-        no source, and ClusterError kinds.
+        Sources that cannot connect come first. Raises as :meth:`sources` and :meth:`results` do.
         """
-        request = check_request(request)
-        destination = find_destination(self._cluster, request.destination, request.namespace)
-        sources = list(filter(is_source, possible_sources(self.endpoints.values(), destination)))
+        destination = find_destination(self._cluster, check_request(request).destination, request.namespace)
+        return list(
+            replace(self.results(request, self.sources(destination, is_source), destination), checked=-1)
+        )
+
+    def sources(self, destination: Endpoint, is_source: EndpointFilter = any_endpoint) -> int:
+        """Return the mask of the selected senders, except the destination. Raises UsageError if it is empty.
+
+        Nodes are left out if the destination is a Service or outside the cluster: OVN does not see such packets.
+        """
+        selected = filter(is_source, self.roster.senders)
+        sources = self.roster.mask(sender for sender in selected if sender.lsp != destination.lsp)
+        if destination.kind in ("service", "address"):
+            sources &= ~self.roster.nodes
         if not sources:
             raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))
-        return self.between(request, sources, destination, on_progress=on_progress)
+        return sources
 
-    def between(
+    def results(
         self,
         request: TraceRequest,
-        sources: Sequence[Endpoint],
+        sources: int,
         destination: Endpoint,
-        *,
         on_progress: OnProgress = ignore_progress,
-    ) -> list[Reach]:
-        """Trace a request as :meth:`to` does, for sources that have their own port and a known destination."""
+    ) -> Results:
+        """Trace a request from a mask of sources. If cancelled, return the results so far. Raises KoError kinds."""
+        roster = self.roster
         request = replace(with_default_port(check_request(request), destination), engine="local")
         receivers = self._receivers(destination)
         self.nodes.require([destination.node])
-        queried = self.nodes.admit(sorted({source.node for source in sources}), receivers=receivers)
+        senders = sorted(node for node, mask in roster.on_node.items() if mask & sources)
+        queried = self.nodes.admit(senders, receivers=receivers)
         self._unread_receivers[request.destination] = len(set(receivers).difference(queried))
         # A node's own routes decide whether its packets enter OVN.
-        unchecked = [
-            source for source in sources if source.kind == "node" and not self.nodes.allows(source.node)
-        ]
-        sources = [source for source in sources if source.kind != "node" or self.nodes.allows(source.node)]
-        # Before the traces, which then reuse the memory of the comparison.
-        drift = read_policy_differences(self._cluster) if self._names_rules else None
-        ends = [*sources, destination, *self.backends(destination)] if len(sources) <= MAX_POD_EXECS else []
+        unread = [node for node in roster.members(sources & roster.nodes) if not self.nodes.allows(node.node)]
+        sources &= ~roster.mask(unread)
+        differences = self._differences()  # before the traces, which then reuse the memory of the comparison
+        ends = self._enter_ends(sources, destination)
+        with self.nodes.applied():
+            checked = sum(
+                roster.on_node.get(node, 0) for node in ("", *self._check_ends(ends, queried, receivers))
+            )
+            tracer = DestinationTracer(
+                self._cluster,
+                request,
+                destination,
+                roster,
+                cancel=self._cancel,
+                names_rules=self._names_rules,
+            )
+            results = self._trace_all(tracer, sources, None, on_progress)
+        why = tr("Not checked: the routes of these nodes were not read.")
+        results = results.with_results(Reach.undecided(node, "node_not_checked", why) for node in unread)
+        return replace(with_policy_differences(self._cluster, differences, results, request), checked=checked)
+
+    def first_packets(self, target: TargetPort, only: EndingFilter) -> Results:
+        """Trace requests without replies from all senders. Those that ``only`` rejects may be taken to arrive."""
+        destination, protocol, port = target
+        request = TraceRequest(EVERY_SOURCE, destination.key, protocol, dst_port=port, engine="local")
+        tracer = DestinationTracer(
+            self._cluster, request, destination, self.roster, names_rules=False, traces_reply=False
+        )
+        with self.nodes.applied():
+            return self._trace_all(
+                tracer, self.roster.all & ~self.roster.bit(destination), only, ignore_progress
+            )
+
+    def _differences(self) -> PolicyDifferences:
+        return read_policy_differences(self._cluster) if self._names_rules else {}
+
+    def _enter_ends(self, sources: int, destination: Endpoint) -> list[Endpoint]:
+        """Return the ends of a few connections, and allow a look into their pods."""
+        ends = []
+        if sources.bit_count() <= MAX_POD_EXECS:
+            ends = [*self.roster.members(sources), destination, *self.backends(destination)]
         if self._names_rules:
             self.nodes.enter([destination])
             self.nodes.enter(ends)
-        with self.nodes.applied():
-            self.checked_nodes = self._check_ends(ends, queried, receivers)
-            results = self._trace_all(request, destination, sources, on_progress)
-        why = tr("Not checked: the routes of these nodes were not read.")
-        results += [Reach.undecided(source, "node_not_checked", why) for source in unchecked]
-        if drift:
-            results = with_policy_differences(
-                self._cluster, drift, results, request, destination, self.endpoints
-            )
-        return sorted(
-            results,
-            key=lambda result: (
-                _WORST_FIRST[result.reached],
-                result.partly,
-                english(result.why),
-                result.source.key,
-            ),
-        )
+        return ends
 
     def confirm(self, request: TraceRequest, result: Reach) -> Reach:
         """Return a result of :meth:`to`, as unknown if it connects to endpoints whose nodes were not queried."""
@@ -223,93 +253,72 @@ class Reachability:
         backends = sorted(backend_nodes(self._cluster, destination)) if self._cluster.live else []
         return [destination.node] if destination.node else backends
 
-    def blockers(self, port_of: Callable[[Endpoint], ProtocolPort]) -> Blockers:
-        """Return the search for the policies that block connections between any two endpoints."""
-        return Blockers(self._cluster, self.classes(), self.endpoints, port_of)
-
-    def classes(self) -> EndpointClasses:
-        """Return the classes of the cluster's endpoints, for its current flows."""
-        simulator = load_simulator(self._cluster, cancel=self._cancel).value
-        if self._classes is None or self._classes.simulator is not simulator:
-            classes = EndpointClasses(self._cluster, simulator, self.endpoints.values())
-            if len(self._services) > 1:
-                self._service_classes = ServiceClasses(classes, self._services)
-            self._classes = classes
-        return self._classes
-
     def _trace_all(
-        self,
-        request: TraceRequest,
-        destination: Endpoint,
-        sources: Sequence[Endpoint],
-        on_progress: OnProgress,
-    ) -> list[Reach]:
-        results: list[Reach] = []
-        on_progress(0, len(sources))
+        self, tracer: DestinationTracer, sources: int, only: EndingFilter | None, on_progress: OnProgress
+    ) -> Results:
+        count = sources.bit_count()
+        on_progress(0, count)
+        pools: list[tuple[int, Sequence[Leg]]] = []
+        examples: list[Example] = []
         try:
-            for alike in self._trace_classes(request, destination, sources):
-                results += alike
-                on_progress(len(results), len(sources))
-                if self._cancelled:
-                    break
+            for family, alike in self._by_family(tracer, sources):
+                pools += (
+                    self._survey(family, only).pools(tracer, alike)
+                    if family
+                    else _unsent(tracer, self.roster, alike)
+                )
+                sources ^= alike
+                on_progress(count - sources.bit_count(), count)
+            for source in self.roster.members(sources):
+                raise_if_cancelled(self._cancel)
+                examples.append(tracer.trace(source)[0])
+                on_progress(count - sources.bit_count() + len(examples), count)
         except RequestCancelledError:
-            if not self._cancelled:
+            if only or not (self._cancel and self._cancel.cancelled):
                 raise
-        return results
+        return Results(self.roster, tracer.target.destination, pools).with_examples(examples)
 
-    def _trace_classes(
-        self, request: TraceRequest, destination: Endpoint, sources: Sequence[Endpoint]
-    ) -> Iterator[Iterable[Reach]]:
-        """Trace one source after another, and yield the results of all that it stands for."""
-        classes = self.classes() if len(sources) >= MIN_SOURCES_TO_GROUP else None
-        working = None
-        if classes and self._service_classes and destination.kind == "service":
-            working = self._service_classes.working_traces(destination, request, self.nodes.admitted)
-        tracer = DestinationTracer(
-            self._cluster,
-            request,
-            destination,
-            self.endpoints,
-            cancel=self._cancel,
-            classes=classes,
-            working=working,
-            names_rules=self._names_rules,
-        )
-        if classes is None:
-            yield from ([tracer.trace(source).reach] for source in sources)
+    def _by_family(self, tracer: DestinationTracer, sources: int) -> Iterator[tuple[int, int]]:
+        """Yield the sources that are not traced one by one, by the IP family that they use; 0 if they have none."""
+        destination = tracer.target.destination
+        count = sources.bit_count()
+        is_many = count >= MIN_SOURCES_TO_GROUP or count * len(self.expected) >= MIN_PAIRS_TO_GROUP
+        if not (is_many or self._surveys) or not _is_usual(tracer.request, destination):
             return
-        group_of = self._grouping(destination, classes.conditions())
-        for group, remaining in classes.partition(classes.mask(sources), group_of).items():
-            while remaining:
-                first = remaining & -remaining
-                source = classes.endpoints[lowest_bit(first)]
-                traced = tracer.trace(source, group)
-                alike = remaining & traced.alike
-                if alike & ~first and not traced.is_by_backends:
-                    alike &= classes.sources(
-                        classes.footprint(source, None, traced.check, request, destination.ips)
-                    )
-                remaining &= ~(alike | first)
-                yield for_sources(traced.reach, classes.members(alike | first))
+        sources &= ~self.roster.same_host(destination)
+        for family in filter(destination.ip, [tracer.request.family] if tracer.request.family else (4, 6)):
+            if alike := sources & self.roster.with_family[family]:
+                sources ^= alike
+                yield family, alike
+        if not tracer.request.family and (unsent := sources & ~self.roster.with_nics):
+            yield 0, unsent
 
-    def _grouping(
-        self, destination: Endpoint, conditions: Mapping[str, Hashable]
-    ) -> Callable[[Endpoint], Hashable]:
-        """Return a function for what sources must have in common, besides a footprint, to share a trace."""
-        has_proxy = destination.kind == "service" and service_proxy(self._cluster)
+    def _survey(self, family: int, only: EndingFilter | None) -> Survey:
+        from ko_tui.backend.paths.reach.survey import Survey  # loads the engine
 
-        def group_of(source: Endpoint) -> Hashable:
-            is_same_pod = source.uid and source.uid == destination.uid
-            # A node's own routes decide whether its packets enter OVN.
-            if source.kind == "node" or is_same_pod or source.nic_to(destination.ips) is not source:
-                return source.key
-            return conditions.get(source.key), has_proxy and proxy_class(self._cluster, source, destination)
+        if (family, only) not in self._surveys:
+            survey = Survey(self._cluster, self.roster, family, self.expected, self._differences(), only)
+            self._surveys[family, only] = survey
+        return self._surveys[family, only]
 
-        return group_of
 
-    @property
-    def _cancelled(self) -> bool:
-        return self._cancel is not None and self._cancel.cancelled
+def _unsent(tracer: DestinationTracer, roster: Roster, sources: int) -> Iterator[tuple[int, Sequence[Leg]]]:
+    """Yield the result of sources that have no IP family in common with the destination."""
+    example, _ = tracer.trace(roster.senders[lowest_bit(sources)])
+    yield sources, [Leg(example.destination, "", [(sources, example)])]
+
+
+def _is_usual(request: TraceRequest, destination: Endpoint) -> bool:
+    """Return whether a request is for the first packet of a connection as a client sends it, to a running target."""
+    is_custom = request.ct or request.src_ip or request.src_mac or request.dst_mac or request.select_id
+    if is_custom or request.backend or request.src_port not in (0, DEFAULT_SOURCE_PORT):
+        return False
+    is_unicast = destination.kind != "address" or not ip_address(destination.ips[0]).is_multicast
+    return (
+        is_unicast
+        and request.protocol in IP_PROTOCOLS
+        and (request.ttl, request.tcp_flags) == (DEFAULT_TTL, TCP_SYN)
+    )
 
 
 def _prefetch_for_reasons(cluster: Cluster, cancel: Cancel | None) -> None:
@@ -317,19 +326,3 @@ def _prefetch_for_reasons(cluster: Cluster, cancel: Cancel | None) -> None:
     cluster.prefetch_database("sb", cancel=cancel)
     cluster.prefetch_database("nb", cancel=cancel)
     list_in_parallel(cluster, ("Namespace", "Subnet", "NetworkPolicy"))
-
-
-def possible_sources(endpoints: Iterable[Endpoint], destination: Endpoint) -> list[Endpoint]:
-    """Return the endpoints that have their own logical port, except the destination.
-
-    A pod on the host network is left out, because it is its node. Nodes are left out if the destination is a Service
-    or outside the cluster, because OVN does not see such packets.
-    """
-    kinds = {"pod", "vm", "attachment"}
-    if destination.kind not in ("service", "address"):
-        kinds.add("node")
-    return [
-        endpoint
-        for endpoint in endpoints
-        if endpoint.kind in kinds and has_own_port(endpoint) and endpoint.lsp != destination.lsp
-    ]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from enum import IntEnum, auto
 from typing import Any
 
@@ -110,9 +110,10 @@ class Reach(Struct, frozen=True):
             return ReachState.ALLOWED if self.only_ovn else ReachState.CONNECTS
         return ReachState.PARTLY if self.partly else ReachState.FAILS
 
-    def checked_on(self, nodes: Container[str]) -> Reach:
-        """Return the result with ``only_ovn`` if it connects from a node that is not among these."""
-        return replace(self, only_ovn=True) if self.reached and self.node and self.node not in nodes else self
+    @property
+    def texts(self) -> tuple[str, ...]:
+        """All in it that may name an endpoint."""
+        return self.why, *self.missed, *self.reasons, *self.unknown, self.cause.path if self.cause else ""
 
     def leaks(self, protocol: str) -> bool:
         """Return whether data arrives although not every connection works. UDP needs no reply."""
@@ -126,7 +127,7 @@ class NameSwap:
         self._replacements = {
             old: new
             for traced, other in pairs
-            for old, new in zip(_names(traced), _names(other), strict=True)
+            for old, new in zip(_names(traced), _names(other), strict=False)
         }
 
     def apply(self, value: Any) -> Any:
@@ -139,34 +140,29 @@ class NameSwap:
 
 
 def _names(endpoint: Endpoint) -> tuple[str, ...]:
-    return endpoint.lsp, endpoint.key, endpoint.mac, *endpoint.ips
+    return endpoint.lsp, endpoint.pod_key, endpoint.display_key, endpoint.key, endpoint.mac, *endpoint.ips
 
 
 def for_sources(traced: Reach, sources: Iterable[Endpoint]) -> Iterator[Reach]:
     """Yield a traced result for each equivalent source. They share its finding, unless that names the source."""
-    texts = (
-        traced.why,
-        *traced.missed,
-        *traced.reasons,
-        *traced.unknown,
-        traced.cause.path if traced.cause else "",
-    )
+    texts = traced.texts
     is_named = any(name and name in text for name in _names(traced.source) for text in texts)
     for source in sources:
-        yield as_seen_from(traced, source) if is_named else replace(traced, source=source)
+        yield renamed(traced, source) if is_named else replace(traced, source=source)
 
 
-def as_seen_from(traced: Reach, source: Endpoint) -> Reach:
-    """Return a traced result for an equivalent source, with the names and addresses of that source."""
-    if traced.finding is None:
+def renamed(traced: Reach, source: Endpoint, *others: tuple[Endpoint, Endpoint]) -> Reach:
+    """Return a traced result for an equivalent source. ``others`` are further traced ends with their substitutes."""
+    pairs = [(old, new) for old, new in (*others, (traced.source, source)) if old != new]
+    if traced.finding is None or not pairs:
         return replace(traced, source=source)
-    swap = NameSwap((traced.source, source)).apply
+    swap = NameSwap(*pairs).apply
     missed = sorted(zip(map(swap, traced.missed), map(swap, traced.reasons), strict=True))
     reasons = tuple(reason for _, reason in missed)
     finding = replace(
         traced.finding,
         title=reasons[0] if reasons else swap(traced.why),
-        cause=traced.cause and cause_for(traced.cause, traced.source, source),
+        cause=traced.cause and _cause_for(traced.cause, pairs),
     )
     return replace(
         traced,
@@ -178,9 +174,30 @@ def as_seen_from(traced: Reach, source: Endpoint) -> Reach:
     )
 
 
-def cause_for(cause: ObjectRef, traced: Endpoint, source: Endpoint) -> ObjectRef:
-    """If the cause is the traced source's own pod or port, return that of the other source."""
-    if (cause.path, cause.name) not in ((traced.key, traced.name), (traced.lsp, traced.lsp)):
-        return cause
-    name = source.name if cause.name == traced.name else source.lsp
-    return replace(cause, name=name, namespace=source.namespace if cause.namespace else "", uuid="")
+def _cause_for(cause: ObjectRef, pairs: Iterable[tuple[Endpoint, Endpoint]]) -> ObjectRef:
+    """If the cause is the pod or port of a traced end, return that of its substitute."""
+    for old, new in pairs:
+        if (cause.kind, cause.path) == ("Pod", old.pod_key):
+            return replace(cause, name=new.name, namespace=new.namespace, uuid="")
+        if cause.path == cause.name == old.lsp:
+            return replace(cause, name=new.lsp, uuid="")
+    return cause
+
+
+def service_reach(source: Endpoint, by_backend: Mapping[str, Reach], tried: int) -> Reach:
+    """Return which of the ``tried`` backends of a Service a source reaches. Those that it does can be left out."""
+    results = {
+        backend: by_backend[backend] for backend in sorted(by_backend) if not by_backend[backend].reached
+    }
+    failed = {backend: result for backend, result in results.items() if not result.partly}
+    if not failed:
+        return replace(next(reversed(results.values()), Reach(source, True)), source=source, tried=tried)
+    unknown = tuple(backend for backend in failed if failed[backend].reached is None)
+    is_open = unknown and len(failed) in (len(unknown), tried)  # none is known to fail, or none to respond
+    missed = () if is_open else tuple(backend for backend in failed if backend not in unknown)
+    shown = failed[(missed or unknown)[0]]
+    intended = shown.intended if len({result.intended for result in failed.values()}) == 1 else None
+    if intended is ReachState.BLOCKED and len(missed) < tried:
+        intended = ReachState.PARTLY_BLOCKED
+    reasons = tuple(failed[backend].why for backend in missed)
+    return Reach(source, shown.reached, shown.finding, missed, tried, reasons, unknown, intended=intended)

@@ -11,12 +11,11 @@ from enum import IntEnum, auto
 from typing import Any, NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address, has_own_port
 from ko_tui.backend.access.cluster.label_selectors import parse_label_selector, selector_matches
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError
-from ko_tui.backend.paths.reach.classes import has_own_port
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex

@@ -95,7 +95,12 @@ def may_filter_arp(model: Model) -> bool:
     """Return whether an ACL drops more than IP packets. Those that Kube-OVN makes of policies do not."""
     rows = model.cluster.rows("nb", "ACL", ("action", "match")).value
     matches = (str(row["match"]) for row in rows if row["action"] in ("drop", "reject"))
-    return any("arp" in match or not _ONLY_IP.search(match) for match in matches)
+    return any(map(may_match_arp, matches))
+
+
+def may_match_arp(match: str) -> bool:
+    """Return whether the match of an ACL may apply to more than IP packets."""
+    return "arp" in match or not _ONLY_IP.search(match)
 
 
 def usual_resolutions(request: TraceResult, reply: ReturnPath | None) -> list[Resolution]:

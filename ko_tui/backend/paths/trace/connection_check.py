@@ -68,7 +68,7 @@ class ConnectionCheck:
         self._known = known
         self._cancel = cancel
         self.names_rules = names_rules
-        self._traces_reply = traces_reply
+        self.traces_reply = traces_reply
         self._traces_arp = traces_arp
         self.steps: list[Sequence[Step]] = []  # the tables visited, for each simulation
         self.gateways: list[GatewayPass] = []  # that the packets reached
@@ -101,7 +101,7 @@ class ConnectionCheck:
             self.gateways.append(gateway)
         if problem := self._why_not_delivered(result) or self._problem_behind_gateway(result):
             return problem
-        if gateway is not None or not self._traces_reply:
+        if gateway is not None or not self.traces_reply:
             return None  # a reply through the gateway is not traced
         path = trace_return_path(self._cluster, result, known=self._known, run=self._simulate_reply)
         if self._traces_arp and (loss := self._why_unresolved(result, path)):

@@ -8,13 +8,12 @@ from contextlib import closing
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.commands.inventory.pod_checks import check_one_pod, trace_one_pod
 from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.row_checks import pod_subjects
-from ko_tui.backend.paths.reach.classes import has_own_port
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import all_differences, check_all_rows
 from tests.support.drift.mutations import Mutation, all_mutations

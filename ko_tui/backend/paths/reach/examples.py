@@ -1,0 +1,149 @@
+"""Diagnose one connection for all that end in the same way between endpoints that are alike."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.network.gateways.pods import treats_alike
+from ko_tui.backend.paths.reach.named_senders import NamedSenders
+from ko_tui.backend.paths.reach.results import Example, Part
+from ko_tui.backend.paths.reach.roster import Roster
+from ko_tui.backend.paths.reach.tracer import DestinationTracer
+from ko_tui.backend.paths.trace.connection_check import ConnectionCheck
+from ko_tui.ovn.sets.endings import Ending, Fate, Route
+from ko_tui.util.bit_masks import lowest_bit
+
+Endings = tuple[Ending, ...]
+"""Those of one connection: one for each next hop that makes a difference."""
+_WORKS = (Ending(Fate.DELIVERED),)
+_ABOUT_MEMBERSHIP = frozenset({"no_node_policy", "not_in_group", "no_pod_policy"})
+"""The keys of findings that read an address set which no flow names."""
+
+
+class Way(NamedTuple):
+    """The way to a destination, or to one ``backend``. Those with the same ``traits`` can share their examples."""
+
+    tracer: DestinationTracer
+    receiver: Endpoint
+    backend: str
+    traits: Hashable
+
+
+class _Shared(NamedTuple):
+    """An example, or None for a connection that simply works, with the masks of the ends that it stands for."""
+
+    sources: int
+    receivers: int
+    example: Example | None
+
+
+class Examples:
+    """The traced connections of one IP family. ``kinds`` are the masks of the senders that are alike."""
+
+    def __init__(self, roster: Roster, kinds: Sequence[int], named: NamedSenders) -> None:
+        self._roster = roster
+        self._kinds = kinds
+        self._named = named
+        self._shared = defaultdict[Hashable, defaultdict[Hashable, list[_Shared]]](lambda: defaultdict(list))
+
+    def parts(self, way: Way, classes: Iterable[tuple[Endings, int]]) -> list[Part]:
+        """Return an example for the sources of each class that do not simply connect. Raises KoError."""
+        known = self._shared[way.traits]
+        receiver = self._roster.bit(way.receiver) or 1
+        parts = []
+        for key, endings, sources in self._by_node(way, classes):
+            shared = known[key]
+            position = 0
+            while sources:
+                if position == len(shared):
+                    shared.append(self._trace(way, endings, self._roster.senders[lowest_bit(sources)]))
+                alike, receivers, example = shared[position]
+                position += 1
+                if receivers & receiver and (common := sources & alike):
+                    parts.append((sources if common == sources else common, example))  # most masks are shared
+                    sources ^= common
+        return [(mask, example) for mask, example in parts if example]
+
+    def _by_node(
+        self, way: Way, classes: Iterable[tuple[Endings, int]]
+    ) -> Iterator[tuple[Hashable, Endings, int]]:
+        """Set apart the sources on the node that gets their packets, which need no tunnel."""
+        for endings, sources in classes:
+            first = endings[0]
+            if first.flow is not None and len(endings) == 1:
+                yield first, endings, sources
+                continue
+            is_to_node = first.port.startswith(NODE_PORT)
+            local = self._roster.on_node.get(
+                first.port[len(NODE_PORT) :] if is_to_node else way.receiver.node, 0
+            )
+            at_any_node = (
+                replace(first, port=NODE_PORT, route=Route(first.route.match)) if is_to_node else first
+            )
+            yield ("local", at_any_node, *endings[1:]), endings, sources & local
+            yield endings, endings, sources & ~local
+
+    def _trace(self, way: Way, endings: Endings, source: Endpoint) -> _Shared:
+        example, check = way.tracer.trace(source, way.backend)
+        is_plain = example.reach.finding is None and example.reach.tried == 1
+        sources = self._alike(source, endings, example, check)
+        receivers = self._alike(way.receiver, endings, example, check) or -1
+        if check.gateways:
+            sources = self._roster.mask(
+                other for other in self._roster.members(sources) if _nat_agrees(way, check, source, other)
+            )
+            receivers = self._roster.bit(way.receiver) or -1
+        for ending in endings:
+            if ending.acl and check.names_rules:
+                if ending.acl.table.is_egress != ending.is_reply:
+                    sources &= self._same_side(source, self._named.by_policy(ending.acl))
+                else:
+                    receivers &= self._same_side(way.receiver, self._named.by_policy(ending.acl))
+        return _Shared(sources, receivers, None if is_plain else example)
+
+    def _alike(self, end: Endpoint, endings: Endings, example: Example, check: ConnectionCheck) -> int:
+        """Return the senders that can take the place of one end of a traced connection; 0 if it is not one."""
+        roster = self._roster
+        bit = roster.bit(end)
+        if not bit or _is_unique(endings, check) or end.nic_to(example.destination.ips) is not end:
+            return bit
+        if end.kind == "node" and check.traces_reply:  # its own routes decide whether its packets enter OVN
+            return bit
+        alike = next(kind for kind in self._kinds if kind & bit)
+        if not check.steps or any(end.node in text for text in example.reach.texts):
+            alike &= roster.on_node[end.node]
+        is_anywhere = endings == _WORKS and example.reach.reached
+        if is_anywhere or all(ending.acl for ending in endings):
+            cause = example.reach.cause
+            return alike & self._same_side(end, [roster.on_switch.get(cause.name, 0)] if cause else [])
+        return alike & roster.on_switch[end.switch]
+
+    def _same_side(self, end: Endpoint, masks: Iterable[int]) -> int:
+        """Return the senders that are in the same masks as an endpoint; all if it is not a sender."""
+        bit = self._roster.bit(end)
+        alike = -1
+        for mask in masks:
+            alike &= mask if mask & bit else ~mask
+        return alike if bit else -1
+
+
+def _is_unique(endings: Endings, check: ConnectionCheck) -> bool:
+    """Return whether a trace has met something that its endings do not cover."""
+    if any(finding.key in _ABOUT_MEMBERSHIP for finding in check.verdicts):
+        return True
+    is_unsent = any(end.fate is Fate.UNRESOLVED and not (end.flow or end.is_reply) for end in endings)
+    return (is_unsent and bool(check.steps)) or any(ending.fate is Fate.UNKNOWN for ending in endings)
+
+
+def _nat_agrees(way: Way, check: ConnectionCheck, traced: Endpoint, source: Endpoint) -> bool:
+    """Return whether the NAT gateways on the traced path treat another source's address in the same way."""
+    addresses = dict(zip(traced.ips, source.ips, strict=True))
+    return all(
+        treats_alike(way.tracer.cluster, gateway, addresses.get(gateway.flow.source, gateway.flow.source))
+        for gateway in check.gateways
+    )

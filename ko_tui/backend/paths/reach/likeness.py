@@ -1,0 +1,68 @@
+"""What a diagnosis reads about an endpoint besides the path of its packets. Endpoints must agree in it to share one."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Hashable, Sequence
+from contextlib import suppress
+from functools import cache, partial
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.progress import check_cancelled
+from ko_tui.backend.model.checks import check_subjects, with_dependencies
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import chassis_of
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.policies.unchecked import unchecked_policies
+from ko_tui.backend.network.ports.subject import Nic, needs_port
+from ko_tui.errors import ClusterError
+from ko_tui.util.bit_masks import masks_by_key
+
+
+def kinds_of(model: Model, endpoints: Sequence[Endpoint], unusual: Container[str]) -> list[int]:
+    """Return the masks of the endpoints that are alike. One with an ``unusual`` address is like no other."""
+    conditions = _conditions(model, endpoints)
+    settings = cache(partial(_node_settings, model))
+
+    def kind(endpoint: Endpoint) -> Hashable:
+        check_cancelled()
+        has_own_routes = endpoint.vlan or endpoint.attached or endpoint.kind == "attachment"
+        nics = (endpoint, *endpoint.attached) if has_own_routes else ()
+        return (
+            (endpoint.kind, endpoint.vpc, endpoint.security_groups),
+            tuple(address if address in unusual else ":" in address for address in endpoint.ips),
+            tuple((nic.switch, nic.gateway, nic.has_default_route) for nic in nics),
+            settings(endpoint.node),
+            conditions.get(endpoint.key),
+            _outside_policies(model, endpoint),
+        )
+
+    return list(masks_by_key(map(kind, endpoints)).values())
+
+
+def _node_settings(model: Model, node: str) -> Hashable:
+    with suppress(UnreadError):  # each trace reports that
+        chassis = chassis_of(model, node)
+        return chassis and (chassis.tunnel_types, frozenset(chassis.bridges or ()), chassis.in_userspace)
+    return None
+
+
+def _outside_policies(model: Model, endpoint: Endpoint) -> Hashable:
+    with suppress(ClusterError):  # each trace reports that
+        return unchecked_policies(model.cluster, endpoint)
+    return None
+
+
+def _conditions(model: Model, endpoints: Sequence[Endpoint]) -> dict[str, Hashable]:
+    """Return the subjects with a problem, or a failed read, that each endpoint depends on; no entry if it has none."""
+    nics = list(map(Nic.of, filter(needs_port, endpoints)))
+    result = check_subjects(model, nics)
+    problems = [*result.problems, *result.expected, *result.passing]
+    problems = [problem for problem in problems if problem.verdict is not None]
+    nodes = {node for problem in problems if len(problem.nodes) > 1 for node in problem.nodes}
+    nodes.update(error.node for error in result.errors if error.withholds_verdict and error.node)
+    special = {*(problem.subject for problem in problems), *map(NodeSubject.named, nodes)}
+    if not special:
+        return {}
+    affecting = ((nic.name, special.intersection(with_dependencies(model, [nic]))) for nic in nics)
+    return {key: frozenset(subjects) for key, subjects in affecting if subjects}

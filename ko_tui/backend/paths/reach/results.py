@@ -1,0 +1,142 @@
+"""The results of many sources for one destination. A grid has too many to keep an object for each."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.paths.reach.result import Reach, for_sources, renamed, service_reach
+from ko_tui.backend.paths.reach.roster import Roster
+from ko_tui.i18n import english
+from ko_tui.util.bit_masks import lowest_bit
+
+_WORST_FIRST = {False: 0, None: 1, True: 2}
+
+
+class Example(Struct, frozen=True, eq=False):
+    """The result of a traced connection, which may stand for others.
+
+    ``backend`` is the pod or address behind a Service if the result is for that alone. ``is_egress`` is whether
+    a rule at the source's port drops the packet.
+    """
+
+    reach: Reach
+    destination: Endpoint
+    backend: Endpoint | None = None
+    is_egress: bool = False
+
+
+Part = tuple[int, Example]
+"""A mask of sources, and the connection that stands for theirs."""
+
+
+class Leg(NamedTuple):
+    """The way to a ``receiver``: the destination, or one ``backend`` of it. Sources in none of the ``parts`` connect."""
+
+    receiver: Endpoint
+    backend: str
+    parts: Sequence[Part]
+
+
+class Results(Struct, frozen=True):
+    """``pools`` has the legs for each mask of sources. Iteration yields a result for each source, the worst first.
+
+    Only the sources in the mask ``checked`` are known to have working nodes: see ``Reach.only_ovn``.
+    """
+
+    roster: Roster
+    destination: Endpoint
+    pools: Sequence[tuple[int, Sequence[Leg]]] = ()
+    checked: int = -1
+
+    def __iter__(self) -> Iterator[Reach]:
+        results = (
+            each for mask, reach in self._blocks() for each in for_sources(reach, self.roster.members(mask))
+        )
+        return iter(sorted(results, key=_order))
+
+    def only(self, sources: int) -> Results:
+        """Return the results of some sources."""
+        return replace(self, pools=[(mask & sources, legs) for mask, legs in self.pools])
+
+    def with_examples(self, examples: Iterable[Example]) -> Results:
+        """Return the results with those of some single sources added or replaced."""
+        parts = [(self.roster.bit(example.reach.source), example) for example in examples]
+        if not parts:
+            return self
+        sources = sum(mask for mask, _ in parts)
+        return replace(
+            self, pools=[*self.only(~sources).pools, (sources, [Leg(self.destination, "", parts)])]
+        )
+
+    def with_results(self, results: Iterable[Reach]) -> Results:
+        return self.with_examples(Example(reach, self.destination) for reach in results)
+
+    def parts(self) -> Iterator[Part]:
+        """Yield the connections that do not simply work."""
+        for sources, legs in self.pools:
+            yield from ((mask & sources, example) for leg in legs for mask, example in leg.parts)
+
+    def by_state(self) -> Iterator[tuple[int, Reach]]:
+        """Yield masks of sources, each with a result that has their state and verdict, but not their reason."""
+        pools = [
+            (mask, [leg._replace(parts=_by_state(leg.parts)) for leg in legs]) for mask, legs in self.pools
+        ]
+        return replace(self, pools=pools)._blocks(is_named=False)
+
+    def _blocks(self, *, is_named: bool = True) -> Iterator[tuple[int, Reach]]:
+        for sources, legs in self.pools:
+            for mask, examples in _overlay(sources, legs):
+                source = self.roster.senders[lowest_bit(mask)]
+                reach = self._reach(source, legs, examples, is_named=is_named)
+                unchecked = mask & ~self.checked if reach.reached else 0
+                if mask != unchecked:
+                    yield mask ^ unchecked, reach
+                if unchecked:
+                    yield unchecked, replace(reach, only_ovn=True)
+
+    def _reach(
+        self, source: Endpoint, legs: Sequence[Leg], examples: Mapping[int, Example], *, is_named: bool
+    ) -> Reach:
+        by_backend = {}
+        for position, example in examples.items():
+            leg = legs[position]
+            pairs = [(example.destination, self.destination)]
+            pairs += [(example.backend, leg.receiver)] if example.backend else []
+            reach = renamed(example.reach, source, *pairs) if is_named else example.reach
+            if example.backend is None:
+                return reach
+            by_backend[leg.backend] = reach
+        return service_reach(source, by_backend, len(legs))
+
+
+def _order(result: Reach) -> tuple[int, bool, str, str]:
+    return _WORST_FIRST[result.reached], result.partly, english(result.why), result.source.key
+
+
+def _by_state(parts: Iterable[Part]) -> list[Part]:
+    merged: dict[Hashable, Part] = {}
+    for mask, example in parts:
+        reach = example.reach
+        state = reach.state, reach.reached, reach.key, reach.cause is None, example.backend is None
+        merged[state] = (merged[state][0] | mask if state in merged else mask), example
+    return list(merged.values())
+
+
+def _overlay(sources: int, legs: Sequence[Leg]) -> list[tuple[int, dict[int, Example]]]:
+    """Divide sources so that each block is in at most one part of each leg. Return those parts by leg."""
+    blocks: list[tuple[int, dict[int, Example]]] = [(sources, {})] if sources else []
+    for position, leg in enumerate(legs):
+        divided = []
+        for rest, examples in blocks:
+            for mask, example in leg.parts:
+                if common := rest & mask:
+                    divided.append((common, {**examples, position: example}))
+                    rest ^= common
+            divided += [(rest, examples)] if rest else []
+        blocks = divided
+    return blocks

@@ -1,0 +1,236 @@
+"""Find how the connections of all sources to a destination end, in one pass, and diagnose each ending once."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.progress import step
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import service_ports
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.services.endpoints import ready_endpoints, stale_endpoints
+from ko_tui.backend.network.services.proxy import proxy_class, service_proxy
+from ko_tui.backend.paths.reach.cluster_sets import connection_sets
+from ko_tui.backend.paths.reach.examples import Endings, Examples, Way
+from ko_tui.backend.paths.reach.intent import SWITCH_LB_RULE
+from ko_tui.backend.paths.reach.likeness import kinds_of
+from ko_tui.backend.paths.reach.named_senders import NamedSenders
+from ko_tui.backend.paths.reach.results import Leg
+from ko_tui.backend.paths.reach.roster import Roster
+from ko_tui.backend.paths.reach.tracer import DestinationTracer, TargetPort
+from ko_tui.i18n import N_
+from ko_tui.ovn.packet import Protocol, split_port
+from ko_tui.ovn.sets.endings import Ending, Fate
+from ko_tui.ovn.sets.evaluation import Evaluation, Extent
+from ko_tui.ovn.sets.labels import Labels
+from ko_tui.ovn.sets.space import PacketSet, Variable
+from ko_tui.util.bit_masks import masks_by_key, refine
+
+_Values = Mapping[Variable, int]
+_UNKNOWN = (Ending(Fate.UNKNOWN),)
+_MAX_SINGLE = 3  # destinations that were not expected, after which all are evaluated together
+
+
+class Survey:
+    """The connections of a roster in one IP family. The methods raise KoError.
+
+    The ``expected`` targets are evaluated together. With ``only``, requests with other endings are taken to connect,
+    and replies are left out. See ``kinds_of`` for ``unusual``.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        roster: Roster,
+        family: int,
+        expected: Iterable[TargetPort],
+        unusual: Container[str] = (),
+        only: Callable[[Ending], bool] | None = None,
+    ) -> None:
+        self._cluster = cluster
+        self._roster = roster
+        self._family = family
+        self._unusual = unusual
+        self._only = only
+        self._sets = connection_sets(cluster, roster, family)
+        self._space = self._sets.space
+        self._named = NamedSenders(self._sets)
+        self._examples: dict[Budget | None, Examples] = {}
+        self._evaluations: dict[Extent, tuple[Evaluation, Labels[Ending]]] = {}
+        self._extent = Extent.REQUESTS if only else Extent.REPLIES
+        self._unexpected = 0
+        self._rerouted: Mapping[int, int] = {}  # for the current destination
+        with self._space.bounded():
+            self._wanted = self._connections(expected)
+            self._sending = self._space.mask(self._space.project(self._sets.stacks.every, Variable.SENDER))
+
+    def pools(self, tracer: DestinationTracer, sources: int) -> Iterator[tuple[int, Sequence[Leg]]]:
+        """Yield masks of sources, each with its legs: one for each backend if a load balancer takes its packets."""
+        destination, protocol, port = tracer.target
+        self._rerouted = self._roster.rerouted(destination)
+        values = self._values(destination.ip(self._family), protocol, port)
+        examples = self._current_examples(tracer)
+        if destination.kind == "service" and service_proxy(self._cluster):
+            yield sources, [self._through_proxy(examples, tracer, values, sources)]
+            return
+        balanced = self._balanced(values) if destination.kind in ("service", "address") else {}
+        traits = self._traits(tracer.target, [backend for backends in balanced for backend in backends])
+        for backends, clients in balanced.items():
+            if clients := clients & sources:
+                sources ^= clients
+                ways = (self._way(tracer, backend, traits) for backend in backends)
+                legs = [
+                    self._leg(examples, way, {**values, Variable.BACKEND: n}, clients)
+                    for n, way in enumerate(ways)
+                ]
+                yield clients, list({leg.backend: leg for leg in legs}.values())
+        way = Way(tracer, destination, "", traits)
+        yield sources, [self._leg(examples, way, {**values, Variable.BACKEND: 0}, sources)]
+
+    def _values(self, address: str, protocol: Protocol, port: int) -> _Values:
+        """Return the variables of a destination, and include it in the next evaluations."""
+        values = self._sets.values(address, protocol, port)
+        with self._space.bounded():
+            if not self._space.given(self._wanted, values):
+                self._unexpected += 1
+                self._wanted |= (
+                    self._space.point(values) if self._unexpected != _MAX_SINGLE else self._inside(values)
+                )
+                self._evaluations.clear()
+        return values
+
+    def _inside(self, values: _Values) -> PacketSet:
+        """Return the connections to one destination, to all senders, and to the ports of all Services."""
+        services = (end for end in self._roster.endpoints.values() if end.kind == "service")
+        served = (
+            TargetPort(end, port.protocol, port.number) for end in services for port in service_ports(end)
+        )
+        senders = (address for sender in self._sets.hosts.senders for address in sender.addresses)
+        return self._space.point(values) | self._sets.to(*senders) | self._connections(served)
+
+    def _connections(self, targets: Iterable[TargetPort]) -> PacketSet:
+        ports = ((end.ip(self._family), protocol, port) for end, protocol, port in targets)
+        return self._space.union(self._space.point(self._sets.values(*port)) for port in ports if port[0])
+
+    def _evaluation(self, extent: Extent) -> tuple[Evaluation, Labels[Ending]]:
+        if extent not in self._evaluations:
+            connections = self._wanted & self._sets.from_inside
+            if extent is Extent.HAIRPINS:
+                balanced = self._evaluation(self._extent)[0].backends.relation
+                connections &= self._space.project(balanced, Variable.DESTINATION, Variable.OUTSIDE)
+            with step(N_("evaluating the flows")):
+                evaluation = self._sets.evaluate(connections, extent)
+            endings = evaluation.endings.where(self._only) if self._only else evaluation.endings
+            self._evaluations[extent] = evaluation, endings
+        return self._evaluations[extent]
+
+    def _balanced(self, values: _Values) -> dict[Sequence[str], int]:
+        with self._space.bounded():
+            senders = self._evaluation(self._extent)[0].backends.senders({**values, Variable.BACKEND: 0})
+        return {pools[0]: self._as_sent(mask) for pools, mask in senders.items() if len(pools) == 1}
+
+    def _as_sent(self, mask: int) -> int:
+        """Return a mask in which each pod has the bit of the NIC that it sends by."""
+        for pod, nic in self._rerouted.items():
+            mask = mask | pod if mask & nic else mask & ~pod
+        return mask
+
+    def _classes(self, extent: Extent, values: _Values, sources: int) -> list[tuple[Endings, int]]:
+        with self._space.bounded():
+            senders = self._evaluation(extent)[1].senders(values)
+        if self._rerouted:
+            senders = {endings: self._as_sent(mask) for endings, mask in senders.items()}
+        others = (self._roster.all | self._sending) & ~sources
+        classes = [(endings, mask & sources if mask & others else mask) for endings, mask in senders.items()]
+        return [*classes, (_UNKNOWN, 0 if self._only else sources & ~self._as_sent(self._sending))]
+
+    def _leg(self, examples: Examples, way: Way, values: _Values, sources: int) -> Leg:
+        own = sources & self._own_bits(way)
+        parts = (
+            examples.parts(way, self._classes(self._extent, values, sources ^ own)) if sources != own else []
+        )
+        if own:
+            with self._space.bounded():
+                endings = self._evaluation(Extent.HAIRPINS)[1].of_sender(values, own.bit_length() - 1)
+            traits = ("hairpin", way.traits) if endings == (Ending(Fate.DELIVERED),) else way.tracer.target
+            is_single = way.backend and own.bit_count() == 1
+            parts += examples.parts(way._replace(traits=traits), [((is_single and endings) or _UNKNOWN, own)])
+        return Leg(way.receiver, way.backend, parts)
+
+    def _own_bits(self, way: Way) -> int:
+        """Return the senders that have the address of a backend."""
+        return self._roster.with_address(split_port(way.backend)[0]) if way.backend else 0
+
+    def _way(self, tracer: DestinationTracer, backend: str, traits: Hashable) -> Way:
+        receiver = self._roster.receiver(backend)
+        address, port = split_port(backend)
+        place = receiver.ips.index(address) if self._roster.bit(receiver) else address
+        return Way(tracer, receiver, backend, (traits, port, place))
+
+    def _traits(self, target: TargetPort, backends: Sequence[str]) -> Hashable:
+        """Return a value that is equal for destinations whose diagnoses differ only in their names."""
+        destination, protocol, port = target
+        if self._roster.bit(destination):
+            return protocol, port, destination.cidr if self._rerouted else ""
+        if destination.kind != "service" or not backends or destination.name.startswith(SWITCH_LB_RULE):
+            return target
+        is_served = any(
+            (each.protocol, each.number) == (protocol, port) for each in service_ports(destination)
+        )
+        stale = read_or(
+            backends, stale_endpoints, self._cluster, destination.namespace, destination.name, backends
+        )
+        if stale or not is_served:
+            return target
+        vpcs = frozenset(self._roster.receiver(backend).vpc for backend in backends)
+        return protocol, port, vpcs, tuple(":" in address for address in destination.ips)
+
+    def _through_proxy(
+        self, examples: Examples, tracer: DestinationTracer, values: _Values, sources: int
+    ) -> Leg:
+        """Return the leg for a Service whose address a proxy translates, before or after OVN."""
+        service, protocol, port = tracer.target
+        names = (
+            each.name for each in service_ports(service) if (each.protocol, each.number) == (protocol, port)
+        )
+        ready = (
+            split_port(each.address)
+            for name in names
+            for each in ready_endpoints(self._cluster, service, name)
+        )
+        direct = [
+            self._values(host, protocol, int(number))
+            for host, number in ready
+            if (":" in host) == (self._family == 6)
+        ]
+        classes = [
+            each
+            for to in (values, *direct)
+            for each in self._classes(self._extent, {**to, Variable.BACKEND: 0}, sources)
+        ]
+        by_proxy = masks_by_key(
+            map(partial(proxy_class, self._cluster, service=service), self._roster.senders)
+        )
+        parts = []
+        for block in refine(sources, [*by_proxy.values(), *(mask for _, mask in classes)]):
+            endings = tuple(ending for some, mask in classes if mask & block for ending in some)
+            parts += examples.parts(Way(tracer, service, "", (tracer.target, block)), [(endings, block)])
+        return Leg(service, "", parts)
+
+    def _current_examples(self, tracer: DestinationTracer) -> Examples:
+        """Return the examples for the nodes that may be queried now. More of them can show more problems."""
+        model = current_model(self._cluster)
+        if model.budget not in self._examples:
+            limited = model if model.budget else Model(self._cluster, is_narrow=True, budget=Budget())
+            with step(N_("comparing ports")):
+                kinds = kinds_of(limited, self._roster.senders, self._unusual)
+            if tracer.traces_arp and not self._only:
+                kinds = refine(
+                    self._roster.all, [*kinds, *self._roster.on_switch.values(), *self._named.by_arp_rules()]
+                )
+            self._examples = {model.budget: Examples(self._roster, kinds, self._named)}
+        return self._examples[model.budget]
