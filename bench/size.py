@@ -1,8 +1,12 @@
-"""Whole commands on one large cluster (tests/support/lab/big) at several sizes: their cost, and how it grows.
+"""Whole commands on large clusters (tests/support/lab/big) at several sizes: their cost, and how it grows.
 
 ``SIZES=500,5000,20000`` are the numbers of pods. ``COMMANDS=status,pods`` selects commands; ``LIMIT=600`` stops each
 after so many seconds. ``BASELINE=commit`` and ``KUBECTL_KO=script`` add the goals that are ratios to these. Every
 figure is that of one run, and of an empty cache unless the command is ``trace_again``.
+
+``CLUSTERS=usual,many_rules`` selects the kinds of cluster. "Many rules" runs with up to 5,000 pods, and only the
+commands that have a goal there. The goals of that cluster, ``pods``, ``what_if`` and ``grid`` are for
+``BASELINE=5a562aa6``. The baseline always runs on the usual cluster, which is started for it if necessary.
 """
 
 from __future__ import annotations
@@ -12,8 +16,9 @@ import math
 import os
 import tempfile
 from collections.abc import Iterator, Mapping
-from contextlib import closing
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
+from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
@@ -26,6 +31,9 @@ from tests.support.lab.big.shape import Policy, Shape
 from tests.support.lab.cluster import why_unavailable
 
 SIZES = sorted(map(int, os.environ.get("SIZES", "500,5000,20000").split(",")))
+USUAL, MANY_RULES = "usual", "many_rules"
+CLUSTERS = os.environ.get("CLUSTERS", f"{USUAL},{MANY_RULES}").split(",")
+MAX_MANY_RULES_SIZE = 5000
 LIMIT = int(os.environ.get("LIMIT", "600"))
 REMOTE = 0.08  # seconds to the API server and back
 FAR = 1.0  # so far that round trips can be counted
@@ -46,14 +54,22 @@ class Command(NamedTuple):
     other_exit_code: int | None = None  # also right, at some sizes
 
 
+class Run(NamedTuple):
+    """A run of the baseline on the usual cluster."""
+
+    command: str
+    size: int
+
+
 class Goal(NamedTuple):
-    """The most that a field of Cost may be, in itself or as a share of the baseline's. Size 0 is every size."""
+    """The most that a field of Cost may be, in itself or as a share of a baseline run's. Size 0 is every size."""
 
     command: str
     size: int
     figure: str
     most: float
-    of_baseline: bool = False
+    baseline: Run | None = None
+    cluster: str = USUAL
 
 
 TRACE = "trace default/client {open_ip} tcp 8080"
@@ -79,13 +95,16 @@ COMMANDS = {
     "far_why": Command("why default/client", round_trip_time=FAR, only_size=500),
 }
 GOALS = (
-    Goal("trace_again", 20_000, "cluster_cpu", 0.05, of_baseline=True),
-    Goal("status", 20_000, "cluster_cpu", 0.25, of_baseline=True),
-    Goal("pods", 500, "cpu", 0.05, of_baseline=True),
-    Goal("pods", 5000, "cpu", 30),
-    Goal("what_if", 500, "cpu", 0.1, of_baseline=True),
-    Goal("what_if", 5000, "cpu", 0.05, of_baseline=True),
-    Goal("grid", 500, "cpu", 0.1, of_baseline=True),
+    Goal("trace_again", 20_000, "cluster_cpu", 0.05, Run("trace_again", 20_000)),
+    Goal("status", 20_000, "cluster_cpu", 0.25, Run("status", 20_000)),
+    Goal("grid", 5000, "cpu", 0.1, Run("grid", 5000)),
+    Goal("pods", 5000, "cpu", 0.3, Run("pods", 5000)),
+    Goal("what_if", 5000, "cpu", 0.5, Run("what_if", 5000)),
+    Goal("pods", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES),
+    Goal("status", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES),
+    Goal("grid", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES),
+    Goal("grid", 20_000, "cpu", 1, Run("grid", 5000)),
+    Goal("grid", 20_000, "memory_mb", 800),
     Goal("reach", 5000, "seconds", 20),
     Goal("reach", 0, "execs", 25),
     Goal("far_dropped_trace", 500, "round_trips", 15),
@@ -108,77 +127,147 @@ def sample_names(shape: Shape, directory: Path) -> dict[str, str]:
     }
 
 
+def commands_for(cluster: str, size: int) -> list[str]:
+    """Return those of the selected commands that run on a cluster."""
+    selected = os.environ.get("COMMANDS", ",".join(COMMANDS)).split(",")
+    if cluster == USUAL:
+        return [name for name in selected if COMMANDS[name].only_size in (0, size)]
+    with_goal = {goal.command for goal in GOALS if goal.cluster == cluster}
+    return [name for name in selected if name in with_goal and size <= MAX_MANY_RULES_SIZE]
+
+
+def goals_for(cluster: str, size: int, command: str) -> list[Goal]:
+    return [
+        goal
+        for goal in GOALS
+        if (goal.cluster, goal.command) == (cluster, command) and goal.size in (0, size)
+    ]
+
+
+@dataclass
+class Baseline:
+    """An earlier version. Each of its runs is made once, and serves all goals that refer to it."""
+
+    program: Program
+    costs: dict[Run, Cost] = field(default_factory=dict)
+
+    def cost(self, run: Run, bench: SizeBench) -> Cost:
+        """Return the cost of a run. If it has not been made yet, ``bench`` must have its cluster."""
+        if run not in self.costs:
+            if COMMANDS[run.command].keeps_cache:
+                bench.run(self.program, run.command)
+            self.costs[run] = bench.run(self.program, run.command)
+        return self.costs[run]
+
+    def prepare(self, cluster: str, size: int) -> None:
+        """Make the runs on other clusters that the goals of this one refer to."""
+        runs = [
+            goal.baseline for name in commands_for(cluster, size) for goal in goals_for(cluster, size, name)
+        ]
+        for run in runs:
+            if run and run not in self.costs and (USUAL, run.size) != (cluster, size):
+                with running_bench(USUAL, run.size, self) as bench:
+                    self.cost(run, bench)
+
+
 @dataclass
 class SizeBench:
-    """The runs at one size. ``costs`` has those of this version that ended as they should."""
+    """The runs on one cluster. ``costs`` has those of this version that ended as they should."""
 
+    cluster: str
     size: int
     meter: Meter
     names: Mapping[str, str]
-    baseline: Program | None
+    baseline: Baseline | None
     costs: dict[str, Cost] = field(default_factory=dict)
+
+    @property
+    def label(self) -> str:
+        return str(self.size) if self.cluster == USUAL else f"{self.cluster}_{self.size}"
 
     def measure(self, commands: list[str]) -> None:
         for name in commands:
-            cost = self._run(Program.ko_tui("now", ROOT), name)
+            cost = self.run(Program.ko_tui("now", ROOT), name)
             if cost.exit_code not in (COMMANDS[name].exit_code, COMMANDS[name].other_exit_code):
                 print("#", *self.meter.output.read_text().splitlines()[-1:])
                 line(
-                    f"size.{name}_{self.size}_exit_code",
+                    f"size.{name}_{self.label}_exit_code",
                     cost.exit_code,
                     f"=={COMMANDS[name].exit_code}",
                     False,
                 )
                 continue
             self.costs[name] = cost
-            for goal in GOALS:
-                if goal.command == name and goal.size in (0, self.size):
-                    self._judge(goal, cost)
+            for goal in goals_for(self.cluster, self.size, name):
+                self._judge(goal, cost)
         if "trace_again" in self.costs:
             self._compare_with_kubectl_ko(self.costs["trace_again"])
         self._judge_all()
 
-    def _run(self, program: Program, name: str) -> Cost:
+    def run(self, program: Program, name: str) -> Cost:
         command = COMMANDS[name]
         if not command.keeps_cache:
             self.meter.clear_cache(program)
         words = [word.format_map(self.names) for word in command.words.split()]
         cost = self.meter.run(program, words, LIMIT, command.round_trip_time)
-        print(f"# {name} at {self.size}, {program.name}: {cost}", flush=True)
+        print(f"# {name} at {self.label}, {program.name}: {cost}", flush=True)
         return cost
 
     def _judge(self, goal: Goal, cost: Cost) -> None:
         """Print a goal's line. A share of a baseline that was stopped is an upper bound, and is named so."""
-        name, value = f"size.{goal.command}_{self.size}_{goal.figure}", getattr(cost, goal.figure)
-        if not goal.of_baseline:
+        name, value = f"size.{goal.command}_{self.label}_{goal.figure}", getattr(cost, goal.figure)
+        if goal.baseline is None:
             at_most(name, value, goal.most)
         elif self.baseline is None:
             print(f"# {name}_of_baseline needs BASELINE")
         else:
-            if COMMANDS[goal.command].keeps_cache:
-                self._run(self.baseline, goal.command)
-            old = self._run(self.baseline, goal.command)
+            old = self.baseline.cost(goal.baseline, self)
             suffix = "of_stopped_baseline" if old.was_stopped else "of_baseline"
+            if (self.cluster, goal.command, self.size) != (USUAL, *goal.baseline):
+                suffix += f"_{goal.baseline.command}_{goal.baseline.size}"
             at_most(f"{name}_{suffix}", value / getattr(old, goal.figure), goal.most)
 
     def _compare_with_kubectl_ko(self, cost: Cost) -> None:
-        script, name = os.environ.get("KUBECTL_KO"), f"size.trace_again_{self.size}_vs_kubectl_ko"
+        script, name = os.environ.get("KUBECTL_KO"), f"size.trace_again_{self.label}_vs_kubectl_ko"
         if not script:
             print(f"# {name} needs KUBECTL_KO")
             return
-        theirs = self._run(Program("kubectl-ko", ("bash", script)), "trace_again")
+        theirs = self.run(Program("kubectl-ko", ("bash", script)), "trace_again")
         times = theirs.seconds / cost.seconds
         line(name, times, f">={TIMES_KUBECTL_KO}", times >= TIMES_KUBECTL_KO and not theirs.exit_code)
 
     def _judge_all(self) -> None:
-        """Print the goals that hold for every command, by the command that is worst."""
+        """Print the goals that hold for every command without its own, by the command that is worst."""
         goals = {"leader_busy": MAX_LEADER_BUSY} | (
             {"memory_mb": MAX_MEMORY_MB} if self.size <= MEMORY_SIZE else {}
         )
-        for figure, most in goals.items() if self.costs else ():
-            value, name = max((getattr(cost, figure), name) for name, cost in self.costs.items())
-            print(f"# most {figure} at {self.size}: {name}")
-            at_most(f"size.any_{self.size}_{figure}", value, most)
+        for figure, most in goals.items():
+            values = [
+                (getattr(cost, figure), name)
+                for name, cost in self.costs.items()
+                if all(goal.figure != figure for goal in goals_for(self.cluster, self.size, name))
+            ]
+            if values:
+                value, name = max(values)
+                print(f"# most {figure} at {self.label}: {name}")
+                at_most(f"size.any_{self.label}_{figure}", value, most)
+
+
+@contextmanager
+def running_bench(cluster: str, size: int, baseline: Baseline | None) -> Iterator[SizeBench]:
+    with BigLab(size, many_rules=cluster == MANY_RULES) as lab, closing(Meter(lab)) as meter:
+        yield SizeBench(cluster, size, meter, sample_names(lab.shape, lab.directory), baseline)
+
+
+def measure_clusters(baseline: Baseline | None) -> Iterator[SizeBench]:
+    """Measure the selected clusters, one at a time."""
+    for size, cluster in product(SIZES, CLUSTERS):
+        if commands := commands_for(cluster, size):
+            if baseline:
+                baseline.prepare(cluster, size)
+            with running_bench(cluster, size, baseline) as bench:
+                bench.measure(commands)
+            yield bench
 
 
 def exponents(small: SizeBench, large: SizeBench) -> Iterator[tuple[str, float]]:
@@ -193,15 +282,12 @@ def main() -> None:
     if reason := why_unavailable():
         print(f"# size: {reason}")
         return
-    selected = os.environ.get("COMMANDS", ",".join(COMMANDS)).split(",")
-    benches: list[SizeBench] = []
+    if unknown := set(CLUSTERS) - {USUAL, MANY_RULES}:
+        raise SystemExit(f"Unknown cluster: {min(unknown)}. Use {USUAL} or {MANY_RULES}.")
     with tempfile.TemporaryDirectory(prefix="ko-bench-") as directory:
         folder = export_baseline(Path(directory))
-        baseline = Program.ko_tui("baseline", folder) if folder else None
-        for size in SIZES:
-            with BigLab(size) as lab, closing(Meter(lab)) as meter:
-                benches.append(SizeBench(size, meter, sample_names(lab.shape, lab.directory), baseline))
-                benches[-1].measure([name for name in selected if COMMANDS[name].only_size in (0, size)])
+        baseline = Baseline(Program.ko_tui("baseline", folder)) if folder else None
+        benches = [bench for bench in measure_clusters(baseline) if bench.cluster == USUAL]
     for name, exponent in exponents(*benches[-2:]) if len(benches) > 1 else ():
         at_most(f"size.{name}_exponent", exponent, MAX_EXPONENT)
 

@@ -6,6 +6,7 @@ import json
 import re
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator
 
 import pytest
@@ -13,8 +14,9 @@ import pytest
 from tests.support.lab.api.store import Object, at
 from tests.support.lab.big import objects
 from tests.support.lab.big.lab import BigLab
+from tests.support.lab.big.many_rules import ManyRules
 from tests.support.lab.big.rows import NorthboundRows
-from tests.support.lab.big.shape import Shape
+from tests.support.lab.big.shape import REPLICAS, Shape
 from tests.support.lab.kube_ovn.lab import QUIET_AFTER_RETRY, ControllerLab
 from tests.support.lab.kube_ovn.ovn import DatabasesOnly, EmptyOvn
 from tests.support.lab.kube_ovn.programs import has_controller
@@ -23,7 +25,8 @@ from tests.support.recordings import FlatRow, Tables, flat_rows, object_key, row
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
-SHAPE = Shape(100)
+Controller = tuple[ControllerLab, Shape, Tables]
+
 # With any policy, the controller writes the ACLs of all nodes. This one makes those of the lab's own nodes.
 UNUSED_POLICY = {
     "apiVersion": "networking.k8s.io/v1",
@@ -33,11 +36,6 @@ UNUSED_POLICY = {
 }
 CHOSEN = ("ovn.kubernetes.io/ip_address", "ovn.kubernetes.io/mac_address")  # at random, unless they are set
 ROUTER_MAC = re.compile(r'"mac": "[0-9a-f:]{17}"')
-
-
-def generated_objects() -> list[Object]:
-    items = [item for namespace in SHAPE.namespaces for item in objects.namespace_objects(namespace)]
-    return [*objects.subnet_objects(SHAPE), *items, objects.policy_object(SHAPE.late_policy)]
 
 
 def as_manifest(item: Object) -> Object:
@@ -54,8 +52,8 @@ def as_manifest(item: Object) -> Object:
     }
 
 
-def create_nodes(lab: ControllerLab) -> None:
-    for node in SHAPE.nodes:
+def create_nodes(lab: ControllerLab, shape: Shape) -> None:
+    for node in shape.nodes:
         chosen = {key: value for key, value in objects.node_annotations(node).items() if key in CHOSEN}
         chosen |= {"ovn.kubernetes.io/allocated": "true", "ovn.kubernetes.io/logical_switch": "join"}
         metadata = {"name": node.name, "annotations": chosen}
@@ -63,9 +61,9 @@ def create_nodes(lab: ControllerLab) -> None:
         lab.client.create({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": status})
 
 
-def create(lab: ControllerLab, *kinds: str) -> None:
+def create(lab: ControllerLab, shape: Shape, *kinds: str) -> None:
     """Create the generated objects of these kinds. These nodes have no kubelet to write the status of pods."""
-    for item in generated_objects():
+    for item in objects.cluster_objects(shape):
         if item["kind"] in kinds:
             created = lab.client.create(as_manifest(item))
             if item["kind"] == "Pod":
@@ -79,12 +77,12 @@ def comparable_rows(ovn: EmptyOvn) -> list[FlatRow]:
     return json.loads(ROUTER_MAC.sub('"mac": ""', json.dumps(rows)))
 
 
-def generated_rows(initial: Tables) -> list[FlatRow]:
+def generated_rows(shape: Shape, initial: Tables) -> list[FlatRow]:
     """Return the rows of a database that had the initial rows, and got the generated ones."""
     default = next(row for row in initial["Logical_Switch"].values() if row["name"] == "ovn-default")
     rows = NorthboundRows()
-    rows.add_cluster(SHAPE, [subnet("ovn-default")], default["load_balancer"])
-    rows.add_policy(SHAPE.late_policy)
+    rows.add_cluster(shape, [subnet("ovn-default")], default["load_balancer"])
+    rows.add_policy(shape.late_policy)
     inserts = [
         {"op": "insert", "table": table, "uuid": uuid, "row": row}
         for table, by_uuid in initial.items()
@@ -95,33 +93,34 @@ def generated_rows(initial: Tables) -> list[FlatRow]:
         return comparable_rows(ovn)
 
 
-@pytest.fixture(scope="module")
-def controller() -> Iterator[tuple[ControllerLab, Tables]]:
+@pytest.fixture(scope="module", params=[Shape, ManyRules])
+def controller(request: pytest.FixtureRequest) -> Iterator[Controller]:
     """Yield the real controller with the generated objects, and its rows from before it got them."""
     if not has_controller():
         pytest.skip("KUBE_OVN_CONTROLLER is not set")
+    shape = request.param(100)
     with ControllerLab(base=None, datapath=False) as lab:
         lab.create([UNUSED_POLICY])
         lab.restart_controller()
         initial = lab.cluster.northbound_rows()
-        create_nodes(lab)
-        create(lab, "Namespace", "Subnet")
-        create(lab, "Pod", "Service", "NetworkPolicy")
+        create_nodes(lab, shape)
+        create(lab, shape, "Namespace", "Subnet")
+        create(lab, shape, "Pod", "Service", "NetworkPolicy", "AdminNetworkPolicy")
         lab.restart_controller()
-        yield lab, initial
+        yield lab, shape, initial
 
 
-def test_rows_are_those_of_the_real_controller(controller: tuple[ControllerLab, Tables]) -> None:
-    lab, initial = controller
-    real, generated = comparable_rows(lab.cluster), generated_rows(initial)
+def test_rows_are_those_of_the_real_controller(controller: Controller) -> None:
+    lab, shape, initial = controller
+    real, generated = comparable_rows(lab.cluster), generated_rows(shape, initial)
     differences = [f"missing {row}" for row in rows_only_in(real, generated)]
     differences += [f"extra {row}" for row in rows_only_in(generated, real)]
     assert not differences, "\n".join(differences)
 
 
-def test_annotations_are_those_of_the_real_controller(controller: tuple[ControllerLab, Tables]) -> None:
-    lab, _ = controller
-    for item in generated_objects():
+def test_annotations_are_those_of_the_real_controller(controller: Controller) -> None:
+    lab, shape, _ = controller
+    for item in objects.cluster_objects(shape):
         if item["kind"] in ("Namespace", "Pod", "Service"):
             real = lab.objects.get(object_key(item))
             assert at(real, "metadata.annotations") == item["metadata"]["annotations"], object_key(item)
@@ -164,3 +163,23 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
         )
         lost = ko_tui("trace", "default/server", *service, "--json").stdout
         assert json.loads(lost)["verdict"] == "dropped" and "10.16.0.11/32 on ovn-cluster" in lost
+
+
+def test_many_rules_has_its_proportions_and_splits_workloads() -> None:
+    shape = ManyRules(5000)
+    policies = [policy.spec for namespace in shape.namespaces for policy in namespace.policies]
+    policies += shape.extra_policies
+    selected = {(policy.direction, policy.namespace, policy.subject.pod_labels["app"]) for policy in policies}
+    assert Counter(direction for direction, _, _ in selected) == {"ingress": 500, "egress": 250}
+    assert len({pod.subnet for pod in shape.pods}) == len(shape.subnet_acls) == 100
+    assert len({ip for pod in shape.pods for ip in pod.ips}) == 10_000
+    for policy in shape.admin_policies:
+        replicas = Counter((pod.namespace, pod.name.partition("-")[0]) for pod in policy.subject.pods)
+        assert len({namespace for namespace, _ in replicas}) > 1 and min(replicas.values()) < REPLICAS
+
+
+def test_many_rules_is_healthy() -> None:
+    with BigLab(200, many_rules=True) as lab:
+        command = [sys.executable, "-m", "ko_tui", "status", "--json"]
+        status = json.loads(subprocess.run(command, env=lab.environment(), capture_output=True).stdout)
+    assert [(f["key"], f["object"]) for f in status["findings"]] == [("unreachable.dns", "default/web-0")]

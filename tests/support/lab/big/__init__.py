@@ -1,1 +1,1 @@
-"""A large cluster of the usual shape: pods spread over nodes, behind Services and under policies."""
+"""A large cluster, usual or with many rules: pods spread over nodes, behind Services and under policies."""

@@ -19,8 +19,9 @@ from tests.support.lab.api.execution import Command
 from tests.support.lab.api.runtime import Runtime, Sandbox
 from tests.support.lab.api.store import Object, at
 from tests.support.lab.big import nodes, objects
+from tests.support.lab.big.many_rules import ManyRules
 from tests.support.lab.big.rows import NorthboundRows, chassis_rows, claims
-from tests.support.lab.big.shape import SUBNETS, Shape
+from tests.support.lab.big.shape import Shape
 from tests.support.lab.central_pods import ClusterRuntime
 from tests.support.lab.cluster import Database, Lab
 from tests.support.lab.places import Place, until
@@ -134,19 +135,20 @@ class _BigRuntime(ClusterRuntime):
 class BigLab(RunningLab):
     """``with BigLab(5000) as lab:`` gives all of RunningLab, and ``lab.shape`` with the names of what was added."""
 
-    def __init__(self, pods: int, directory: Path | None = None, *, port: int = 0) -> None:
-        self.shape = Shape(pods)
+    def __init__(
+        self, pods: int, directory: Path | None = None, *, port: int = 0, many_rules: bool = False
+    ) -> None:
+        self.shape = ManyRules(pods) if many_rules else Shape(pods)
         super().__init__(directory, port=port)
         self.server.controllers.is_paused = True
 
     def fill(self) -> None:
         super().fill()
-        self._load([*objects.subnet_objects(self.shape), objects.policy_object(self.shape.late_policy)])
-        self._load(
-            item for namespace in self.shape.namespaces for item in objects.namespace_objects(namespace)
-        )
+        self._load(objects.cluster_objects(self.shape))
         self._add_nodes()
-        self.patch("Vpc", DEFAULT_VPC, "", partial(_extend_status, "subnets", [s.name for s in SUBNETS]))
+        self.patch(
+            "Vpc", DEFAULT_VPC, "", partial(_extend_status, "subnets", [s.name for s in self.shape.subnets])
+        )
 
     def _add_nodes(self) -> None:
         entries, _ = self.server.store.all(self.server.controllers.pods, NAMESPACE)

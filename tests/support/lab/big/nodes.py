@@ -97,7 +97,7 @@ def _interfaces(node: Node, shape: Shape) -> Iterator[tuple[str, Object]]:
     for pod in shape.pods_on(node):
         ids = {
             "iface-id": pod.lsp,
-            "ip": pod.ip,
+            "ip": ",".join(pod.ips),
             "ovn-installed": "true",
             "pod_name": pod.name,
             "pod_namespace": pod.namespace,

@@ -9,16 +9,17 @@ from typing import Any
 from tests.support.lab.api.controllers import running
 from tests.support.lab.api.store import Object
 from tests.support.lab.api.workloads import HASH, owner
+from tests.support.lab.big.policy_objects import admin_policy_object, network_policy_object
 from tests.support.lab.big.shape import (
     POD_PORT,
     SERVICE_PORT,
-    SUBNETS,
     App,
     Namespace,
     Pod,
     Policy,
     Shape,
     digest,
+    ip_version,
 )
 from tests.support.lab.objects import custom, services
 from tests.support.lab.objects.made import CREATED, new, template, uid
@@ -55,8 +56,21 @@ _PROBE = {
 
 
 def subnet_objects(shape: Shape) -> Iterator[Object]:
-    for subnet in SUBNETS:
-        yield _managed(_subnet(subnet, [space for space in shape.namespaces if space.subnet == subnet]))
+    for subnet in shape.subnets:
+        item = _subnet(subnet, [space for space in shape.namespaces if space.subnet == subnet])
+        if acls := shape.subnet_acls.get(subnet.name):
+            item["spec"]["acls"] = [acl._asdict() for acl in acls]
+        yield _managed(item)
+
+
+def cluster_objects(shape: Shape) -> Iterator[Object]:
+    """Yield all objects but those of the nodes."""
+    yield from subnet_objects(shape)
+    yield policy_object(shape.late_policy)
+    for namespace in shape.namespaces:
+        yield from namespace_objects(namespace)
+    yield from (_managed(network_policy_object(policy)) for policy in shape.extra_policies)
+    yield from (_managed(admin_policy_object(policy)) for policy in shape.admin_policies)
 
 
 def namespace_objects(namespace: Namespace) -> Iterator[Object]:
@@ -66,8 +80,10 @@ def namespace_objects(namespace: Namespace) -> Iterator[Object]:
         "v1",
         "Namespace",
         namespace.name,
-        labels={"kubernetes.io/metadata.name": namespace.name},
-        annotations=_ovn(logical_switch=subnet.name, cidr=subnet.cidrs[0], exclude_ips=subnet.gateways[0]),
+        labels={"kubernetes.io/metadata.name": namespace.name, **namespace.labels},
+        annotations=_ovn(
+            logical_switch=subnet.name, cidr=",".join(subnet.cidrs), exclude_ips=",".join(subnet.gateways)
+        ),
         status={"phase": "Active"},
     )
     for app in namespace.apps:
@@ -76,15 +92,7 @@ def namespace_objects(namespace: Namespace) -> Iterator[Object]:
 
 
 def policy_object(policy: Policy) -> Object:
-    peers = {"matchLabels": {"app": policy.peer.name}} if policy.peer else {}
-    spec = {
-        "podSelector": {"matchLabels": {"app": policy.app.name}},
-        "policyTypes": ["Ingress"],
-        "ingress": [{"from": [{"podSelector": peers}], "ports": [{"protocol": "TCP", "port": POD_PORT}]}],
-    }
-    return _managed(
-        new("networking.k8s.io/v1", "NetworkPolicy", policy.name, policy.namespace.name, spec=spec)
-    )
+    return _managed(network_policy_object(policy.spec))
 
 
 def node_objects(node: Node, pattern: Object, daemon_pods: Sequence[Object]) -> Iterator[Object]:
@@ -121,7 +129,9 @@ def _subnet(subnet: Subnet, namespaces: Sequence[Namespace]) -> Object:
     item = custom.subnet_object(subnet)
     used = sum(len(namespace.pods) for namespace in namespaces)
     item["spec"] |= {"natOutgoing": True, "namespaces": [namespace.name for namespace in namespaces]}
-    item["status"] |= {"v4usingIPs": used, "v4availableIPs": item["status"]["v4availableIPs"] - used}
+    for version in map(ip_version, subnet.cidrs):
+        item["status"][f"v{version}usingIPs"] = used
+        item["status"][f"v{version}availableIPs"] -= used
     return item
 
 
@@ -151,15 +161,24 @@ def _app_objects(app: App) -> Iterator[Object]:
     for pod in app.pods:
         yield _pod(pod, replica_set)
         yield custom.ip_object(
-            pod.lsp, pod.subnet.name, (pod.ip,), pod.mac, pod.node.name, pod.namespace, pod.name
+            pod.lsp, pod.subnet.name, pod.ips, pod.mac, pod.node.name, pod.namespace, pod.name
         )
+    yield from _service_objects(app, selector)
+
+
+def _service_objects(app: App, selector: dict[str, str]) -> Iterator[Object]:
     port = {"name": "http", "protocol": "TCP"}
     service_ports = [{**port, "port": SERVICE_PORT, "targetPort": POD_PORT}]
-    service = services.service_object(app.name, app.namespace, (app.cluster_ip,), service_ports, selector)
+    service = services.service_object(app.name, app.namespace, app.cluster_ips, service_ports, selector)
     service["metadata"]["annotations"] = _ovn(vpc=DEFAULT_VPC)
     yield service
-    endpoints = [services.endpoint([pod.ip], pod.name, pod.namespace, pod.node.name) for pod in app.pods]
-    yield services.endpoint_slice(app.name, app.namespace, "IPv4", [{**port, "port": POD_PORT}], endpoints)
+    for index, version in enumerate(map(ip_version, app.cluster_ips)):
+        endpoints = [
+            services.endpoint([pod.ips[index]], pod.name, pod.namespace, pod.node.name) for pod in app.pods
+        ]
+        yield services.endpoint_slice(
+            app.name, app.namespace, f"IPv{version}", [{**port, "port": POD_PORT}], endpoints
+        )
 
 
 def _pod_spec(app: App) -> Object:
@@ -190,13 +209,13 @@ def _pod(pod: Pod, replica_set: Object) -> Object:
         "Pod",
         pod.name,
         pod.namespace,
-        labels=replica_set["metadata"]["labels"],
+        labels={**replica_set["metadata"]["labels"], **pod.labels},
         annotations=_ovn(
             allocated="true",
             routed="true",
-            cidr=pod.subnet.cidrs[0],
-            gateway=pod.subnet.gateways[0],
-            ip_address=pod.ip,
+            cidr=",".join(pod.subnet.cidrs),
+            gateway=",".join(pod.subnet.gateways),
+            ip_address=",".join(pod.ips),
             mac_address=pod.mac,
             logical_router=DEFAULT_VPC,
             logical_switch=pod.subnet.name,
@@ -212,7 +231,7 @@ def _pod(pod: Pod, replica_set: Object) -> Object:
             "tolerations": _TOLERATIONS,
         },
     )
-    running(item, pod.node.ip, [pod.ip])
+    running(item, pod.node.ip, list(pod.ips))
     status = item["status"]["containerStatuses"][0]
     status |= {"imageID": f"{status['image']}@sha256:{digest(status['image'])}", "volumeMounts": mounts}
     return item

@@ -10,11 +10,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from tests.support.lab.api.store import Object
-from tests.support.lab.big.shape import POD_PORT, SERVICE_PORT, SUBNETS, Pod, Policy, Shape, stable_uuid
+from tests.support.lab.big.policy_rows import Acl, admin_policy_rows, network_policy_rows
+from tests.support.lab.big.rules import AdminPolicy, NetworkPolicy
+from tests.support.lab.big.shape import POD_PORT, SERVICE_PORT, Pod, Policy, Shape, ip_version, stable_uuid
 from tests.support.lab.topology import DEFAULT_VPC, NODES, Node, Subnet, dotted
 from tests.support.lab.transaction import kube_ovn
 
-_ACL_TIER = 2  # of NetworkPolicies and nodes
 _PORT = "Logical_Switch_Port"
 
 
@@ -73,41 +74,42 @@ class NorthboundRows(Rows):
 
     def add_cluster(self, shape: Shape, subnets: Sequence[Subnet], load_balancers: list[Any]) -> None:
         """Add all but the late policy. ``subnets`` are those with a distributed gateway that exist already."""
-        for subnet in SUBNETS:
+        for subnet in shape.subnets:
             self._add_subnet(subnet, load_balancers)
+        for name, entries in shape.subnet_acls.items():
+            acls = [self._acl(name, Acl(*entry), subnet=name) for entry in entries]
+            self.add("Logical_Switch", name, "acls", ovsdb_set(acls))
         for pod in shape.pods:
-            self._add_port(pod.lsp, pod.subnet.name, f"{pod.mac} {pod.ip}", pod=pod.key)
+            self._add_port(pod.lsp, pod.subnet.name, " ".join((pod.mac, *pod.ips)), pod=pod.key)
         for node in NODES:
-            self._add_gateways(node, SUBNETS, ())
+            self._add_gateways(node, shape.subnets, ())
         for node in shape.nodes:
             self._add_node(node, shape.pods_on(node))
-            self._add_gateways(node, (*subnets, *SUBNETS), shape.pods_on(node))
+            self._add_gateways(node, (*subnets, *shape.subnets), shape.pods_on(node))
         for namespace in shape.namespaces:
             for policy in namespace.policies:
                 self.add_policy(policy)
             vips = {
-                f"{app.cluster_ip}:{SERVICE_PORT}": ",".join(f"{pod.ip}:{POD_PORT}" for pod in app.pods)
+                _with_port(vip, SERVICE_PORT): ",".join(
+                    _with_port(pod.ips[index], POD_PORT) for pod in app.pods
+                )
                 for app in namespace.apps
+                for index, vip in enumerate(app.cluster_ips)
             }
             self.add("Load_Balancer", "cluster-tcp-loadbalancer", "vips", ovsdb_map(vips))
+        for spec in shape.extra_policies + shape.admin_policies:
+            self._add_rules(spec)
 
     def add_policy(self, policy: Policy) -> None:
-        namespace = policy.namespace.name
-        group, key = dotted(f"{policy.name}.{namespace}"), f"{namespace}/{policy.name}"
-        allowed, excepted = (f"{group}.ingress.{kind}.IPv4.0" for kind in ("allow", "except"))
-        for name, pods in ((allowed, (policy.peer or policy.namespace).pods), (excepted, ())):
-            addresses = ovsdb_set(pod.ip for pod in pods)
-            self.insert(
-                "Address_Set", name, name=name, addresses=addresses, external_ids=_ids(np=f"{key}/ingress")
-            )
-        incoming = f"outport == @{group} && ip"
-        admitted = f"{incoming} && ip4.src == ${allowed} && ip4.src != ${excepted} && tcp.dst == {POD_PORT}"
-        rule = f"np/{policy.name}.{namespace}/ingress/IPv4/0"
-        acls = [
-            self._acl(group, "to-lport", 2000, incoming, "drop", name=key),
-            self._acl(group, "to-lport", 2001, admitted, "allow-related", name=rule),
-        ]
-        self._add_group(group, policy.app.pods, acls, np=key)
+        self._add_rules(policy.spec)
+
+    def _add_rules(self, policy: NetworkPolicy | AdminPolicy) -> None:
+        rows = admin_policy_rows(policy) if isinstance(policy, AdminPolicy) else network_policy_rows(policy)
+        ids = _ids(**{rows.id_key: f"{rows.id_value}/{policy.direction}"})
+        for name, addresses in rows.address_sets.items():
+            self.insert("Address_Set", name, name=name, addresses=ovsdb_set(addresses), external_ids=ids)
+        acls = [self._acl(rows.group, acl) for acl in rows.acls]
+        self._add_group(rows.group, policy.subject.pods, acls, **{rows.id_key: rows.id_value})
 
     def _add_subnet(self, subnet: Subnet, load_balancers: list[Any]) -> None:
         name = subnet.name
@@ -117,7 +119,10 @@ class NorthboundRows(Rows):
             name,
             name=subnet.lrp,
             mac=subnet.router_mac,
-            networks=f"{subnet.gateways[0]}/16",
+            networks=ovsdb_set(
+                f"{gateway}/{cidr.partition('/')[2]}"
+                for gateway, cidr in zip(subnet.gateways, subnet.cidrs, strict=True)
+            ),
             external_ids=_ids(lr=DEFAULT_VPC),
         )
         switch_port = self.insert(
@@ -131,8 +136,10 @@ class NorthboundRows(Rows):
         )
         self.add("Logical_Router", DEFAULT_VPC, "ports", ovsdb_set([router_port]))
         self.add("Logical_Switch", name, "ports", ovsdb_set([switch_port]))
-        self.add("Address_Set", "ovn.cluster.u2o_overlay_cidrs.ip4", "addresses", ovsdb_set(subnet.cidrs))
-        self._add_route(31000, f"ip4.dst == {subnet.cidrs[0]}", (), subnet=name)
+        for cidr in subnet.cidrs:
+            family = f"ip{ip_version(cidr)}"
+            self.add("Address_Set", f"ovn.cluster.u2o_overlay_cidrs.{family}", "addresses", ovsdb_set([cidr]))
+            self._add_route(31000, f"{family}.dst == {cidr}", (), subnet=name)
 
     def _add_port(self, name: str, switch: str, addresses: str, **ids: str) -> None:
         port = self.insert(_PORT, name, name=name, addresses=addresses, external_ids=_ids(ls=switch, **ids))
@@ -144,7 +151,7 @@ class NorthboundRows(Rows):
         self._add_route(30000, f"ip4.dst == {node.ip}", (node.join4,), **ids)
         group = f"node.{dotted(node.name)}"
         acls = [
-            self._acl(group, direction, 3000, match, "allow-related")
+            self._acl(group, Acl(direction, 3000, match, after_lb=direction == "from-lport"))
             for direction, match in _node_matches(node, group)
         ]
         self._add_group(group, pods, acls, node=node.name, np=f"node/{node.name}")
@@ -177,21 +184,23 @@ class NorthboundRows(Rows):
             "Port_Group", name, name=name, ports=ports, acls=ovsdb_set(acls), external_ids=_ids(**ids)
         )
 
-    def _acl(
-        self, group: str, direction: str, priority: int, match: str, action: str, name: str = ""
-    ) -> list[str]:
+    def _acl(self, parent: str, acl: Acl, **ids: str) -> list[str]:
         return self.insert(
             "ACL",
-            match,
-            direction=direction,
-            priority=priority,
-            match=match,
-            action=action,
-            name=ovsdb_set([name] if name else []),
-            options=ovsdb_map({"apply-after-lb": "true"} if direction == "from-lport" else {}),
-            external_ids=_ids(parent=group),
-            **({"tier": _ACL_TIER} if self.has_tiers else {}),
+            acl.match if parent in acl.match else f"{parent} {acl.direction} {acl.match}",
+            direction=acl.direction,
+            priority=acl.priority,
+            match=acl.match,
+            action=acl.action,
+            name=ovsdb_set([acl.name] if acl.name else []),
+            options=ovsdb_map({"apply-after-lb": "true"} if acl.after_lb else {}),
+            external_ids=_ids(parent=parent, **ids),
+            **({"tier": acl.tier} if self.has_tiers else {}),
         )
+
+
+def _with_port(address: str, port: int) -> str:
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
 def _node_matches(node: Node, group: str) -> Iterator[tuple[str, str]]:

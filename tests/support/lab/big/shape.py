@@ -8,16 +8,19 @@ from __future__ import annotations
 
 import hashlib
 import uuid
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
 from random import Random
 
+from tests.support.lab.big.rules import AdminPolicy, Group, NetworkPolicy, Port, Rule, SubnetAcl
 from tests.support.lab.topology import Node, Subnet
 
 APPS, REPLICAS = 10, 5
 PODS_PER_NODE = APPS * REPLICAS
 SERVICE_PORT, POD_PORT = 80, 8080
-SUBNETS = tuple(Subnet(f"net{n}", (f"10.{32 + n}.0.0/16",), (f"10.{32 + n}.0.1",)) for n in range(4))
+HTTP = Port("TCP", POD_PORT)
+_SUBNETS = tuple(Subnet(f"net{n}", (f"10.{32 + n}.0.0/16",), (f"10.{32 + n}.0.1",)) for n in range(4))
 
 
 def digest(*key: object) -> str:
@@ -30,13 +33,25 @@ def stable_uuid(*key: object) -> str:
     return str(uuid.UUID(digest(*key)[:32], version=4))
 
 
+def ip_version(address: str) -> int:
+    """Return 4 or 6 for an address or a CIDR."""
+    return 6 if ":" in address else 4
+
+
 @dataclass(frozen=True)
 class Pod:
+    """``ips`` starts with the IPv4 address. ``labels`` are in addition to those of its Deployment."""
+
     name: str
     namespace: str
     subnet: Subnet
     node: Node
-    ip: str
+    ips: tuple[str, ...]
+    labels: Mapping[str, str] = field(default_factory=dict, compare=False)
+
+    @property
+    def ip(self) -> str:
+        return self.ips[0]
 
     @property
     def key(self) -> str:
@@ -59,8 +74,16 @@ class App:
     name: str
     namespace: str
     template_hash: str
-    cluster_ip: str
+    cluster_ips: tuple[str, ...]
     pods: tuple[Pod, ...]
+
+    @property
+    def cluster_ip(self) -> str:
+        return self.cluster_ips[0]
+
+    @property
+    def group(self) -> Group:
+        return Group({"app": self.name}, self.pods)
 
 
 @dataclass(frozen=True)
@@ -72,12 +95,20 @@ class Policy:
     app: App
     peer: App | None
 
+    @property
+    def spec(self) -> NetworkPolicy:
+        peers = self.peer.group if self.peer else Group({}, self.namespace.pods)
+        return NetworkPolicy(
+            self.name, self.namespace.name, self.app.group, "ingress", [Rule([peers], [HTTP])]
+        )
+
 
 @dataclass(frozen=True)
 class Namespace:
     name: str
     subnet: Subnet
     apps: tuple[App, ...]
+    labels: Mapping[str, str] = field(default_factory=dict, compare=False)
 
     @property
     def pods(self) -> list[Pod]:
@@ -98,10 +129,21 @@ class Shape:
         Random(0).shuffle(places)
         free_places = iter(places)
         self.namespaces = tuple(_namespace(number, free_places) for number in range(count))
-        self.pods = [pod for namespace in self.namespaces for pod in namespace.pods]
-        self._pods_by_node: dict[Node, list[Pod]] = {}
+        self.subnets = _SUBNETS
+        self.subnet_acls: dict[str, list[SubnetAcl]] = {}
+        self.extra_policies: list[NetworkPolicy] = []  # besides the two of each namespace
+        self.admin_policies: list[AdminPolicy] = []
+
+    @cached_property
+    def pods(self) -> list[Pod]:
+        return [pod for namespace in self.namespaces for pod in namespace.pods]
+
+    @cached_property
+    def _pods_by_node(self) -> dict[Node, list[Pod]]:
+        pods: dict[Node, list[Pod]] = {}
         for pod in self.pods:
-            self._pods_by_node.setdefault(pod.node, []).append(pod)
+            pods.setdefault(pod.node, []).append(pod)
+        return pods
 
     def pods_on(self, node: Node) -> Sequence[Pod]:
         return self._pods_by_node.get(node, ())
@@ -125,17 +167,17 @@ def _node(number: int) -> Node:
 
 
 def _namespace(number: int, places: Iterator[Node]) -> Namespace:
-    name, subnet = f"team-{number:03d}", SUBNETS[number % len(SUBNETS)]
+    name, subnet = f"team-{number:03d}", _SUBNETS[number % len(_SUBNETS)]
     prefix = subnet.gateways[0].removesuffix(".0.1")
 
     def pod(app: int, replica: int) -> Pod:
-        high, low = divmod(number // len(SUBNETS) * PODS_PER_NODE + app * REPLICAS + replica, 250)
+        high, low = divmod(number // len(_SUBNETS) * PODS_PER_NODE + app * REPLICAS + replica, 250)
         pod_name = f"app{app}-{digest(number, app)[:10]}-{digest(number, app, replica)[:5]}"
-        return Pod(pod_name, name, subnet, next(places), f"{prefix}.{high + 1}.{low + 2}")
+        return Pod(pod_name, name, subnet, next(places), (f"{prefix}.{high + 1}.{low + 2}",))
 
     def deployment(app: int) -> App:
         high, low = divmod(number * APPS + app, 250)
         pods = tuple(pod(app, replica) for replica in range(REPLICAS))
-        return App(f"app{app}", name, digest(number, app)[:10], f"10.100.{high}.{low + 1}", pods)
+        return App(f"app{app}", name, digest(number, app)[:10], (f"10.100.{high}.{low + 1}",), pods)
 
     return Namespace(name, subnet, tuple(map(deployment, range(APPS))))
