@@ -7,6 +7,9 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
+ANY_NETWORK = {4: "0.0.0.0/0", 6: "::/0"}
+EXAMPLE_ADDRESS = {4: "198.51.100.1", 6: "2001:db8::1"}  # RFC 5737, RFC 3849
+
 
 def parse_address(text: str) -> IPv4Address | IPv6Address | None:
     """Return an address from a row or an object; None if the text is not exactly one address."""

@@ -34,6 +34,7 @@ TRANSPORTS: tuple[Transport, ...] = get_args(Transport)
 PORT_PROTOCOLS = frozenset(map(Protocol, TRANSPORTS))
 IP_PROTOCOLS = PORT_PROTOCOLS | {Protocol.ICMP}
 BROADCAST = "ff:ff:ff:ff:ff:ff"
+ECHO_TYPES = {4: (8, 0), 6: (128, 129)}  # of a ping and its reply (RFC 792, RFC 4443)
 DEFAULT_TTL = 64
 MAX_PORT = 65535
 DEFAULT_SOURCE_PORT = 40000  # in the ephemeral range of Linux, 32768 to 60999 (ip_local_port_range)

@@ -207,7 +207,7 @@ def reason_lines(columns: Sequence[GridColumn], limit: int | None) -> list[Line]
     counts: Counter[tuple[ReachState, str]] = Counter()
     titles: dict[tuple[ReachState, str], list[str]] = {}
     for column in columns:
-        found = Counter((reach.state, reach.why) for reach in column.results if not reach.reached)
+        found = column.results.reasons()
         if column.problem:
             found[ReachState.UNKNOWN, column.problem] = 1
         counts.update(found)

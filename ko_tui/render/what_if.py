@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.commands.what_if.what_if_query import WhatIf, WhatIfResult
     from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison
-    from ko_tui.backend.paths.reach.port_partition import PortRange
+    from ko_tui.backend.paths.reach.port_ranges import PortRange
     from ko_tui.render.page import Page
 
 _MAX_NAMED = 6  # of more endpoints, only the namespaces are listed

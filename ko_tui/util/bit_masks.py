@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
 K = TypeVar("K", bound=Hashable)
@@ -49,3 +49,27 @@ def refine(whole: int, masks: Iterable[int]) -> list[int]:
     for mask in dict.fromkeys(masks):
         parts = [half for part in parts for half in (part & mask, part & ~mask) if half]
     return parts
+
+
+def overlay(labelled: Iterable[tuple[int, K]]) -> list[tuple[int, tuple[K, ...]]]:
+    """Cut overlapping sets into disjoint ones. Each has the labels of all the sets that contain it."""
+    labels_by_set: dict[int, list[K]] = {}
+    for mask, label in labelled:
+        labels_by_set.setdefault(mask, []).append(label)
+    parts: list[tuple[int, tuple[K, ...]]] = []
+    covered = 0
+    for mask, labels in labels_by_set.items():
+        if mask & covered:
+            _cut_parts(parts, mask, labels)
+        if uncovered := mask & ~covered:
+            parts.append((uncovered, tuple(labels)))
+        covered |= mask
+    return parts
+
+
+def _cut_parts(parts: list[tuple[int, tuple[K, ...]]], mask: int, labels: Sequence[K]) -> None:
+    for index in [index for index, (part, _) in enumerate(parts) if part & mask]:
+        part, old_labels = parts[index]
+        parts[index] = part & mask, (*old_labels, *labels)
+        if outside := part & ~mask:
+            parts.append((outside, old_labels))

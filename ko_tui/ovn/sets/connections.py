@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from copy import copy
 from functools import cached_property
-from ipaddress import IPv4Address, IPv6Address
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
 from typing import NamedTuple
 
-from ko_tui.ovn.addresses import parse_networks
+from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, parse_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
 from ko_tui.ovn.sets.changes import changed_flows, has_same_topology, keep_unchanged_tables
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
@@ -20,7 +20,6 @@ from ko_tui.ovn.sets.space import MAX_NODES, PacketSet, Space, Variable
 from ko_tui.ovn.sets.stacks import PROTOCOLS, Stacks
 from ko_tui.ovn.simulate.simulator import Simulator
 
-EXAMPLE_ADDRESS = {4: "198.51.100.1", 6: "2001:db8::1"}  # RFC 5737, RFC 3849
 _NOT_UNICAST = {4: "0.0.0.0/8,127.0.0.0/8,224.0.0.0/3", 6: "::/8,fe80::/10,ff00::/8"}
 _EXAMPLE_PORT = 80
 _MAX_PARTS = 16  # of an evaluation, after which an update begins again, to free the memory of the old ones
@@ -151,13 +150,18 @@ class ConnectionSets:
         """The connections to addresses that are not listed. Only those within :attr:`valid` count."""
         return self.space.equal(Variable.DESTINATION, len(self.hosts.destinations))
 
+    def outside_in(self, networks: Iterable[IPv4Network | IPv6Network]) -> PacketSet:
+        """Return the connections whose end outside is in one of some networks."""
+        own = (network for network in networks if network.version == self.hosts.family)
+        return self.space.union(
+            self.space.equal(Variable.OUTSIDE, int(each[0]), int(each.netmask)) for each in own
+        )
+
     @cached_property
     def valid(self) -> PacketSet:
         """The connections whose end outside, if they have one, has a unicast address that is not listed."""
-        space = self.space
-        invalid = space.among(Variable.OUTSIDE, self._numbers)
-        for network in parse_networks(_NOT_UNICAST[self.hosts.family]):
-            invalid |= space.equal(Variable.OUTSIDE, int(network.network_address), int(network.netmask))
+        invalid = self.space.among(Variable.OUTSIDE, self._numbers)
+        invalid |= self.outside_in(parse_networks(_NOT_UNICAST[self.hosts.family]))
         return self.stacks.every - (invalid & (~self.from_inside | self.to_outside))
 
     def reaching(

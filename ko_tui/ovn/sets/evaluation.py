@@ -59,11 +59,10 @@ class Evaluation(Struct, frozen=True):
 
     def without(self, packets: PacketSet) -> Evaluation:
         """Return the evaluation of the other connections."""
-        space = self.endings.space
         return Evaluation(
             self.covered - packets,
-            Labels(space, self.endings.numbering, self.endings.relation - packets),
-            Labels(space, self.backends.numbering, self.backends.relation - packets),
+            self.endings.within(~packets),
+            self.backends.within(~packets),
             self.contested - packets,
             [arrival._replace(alive=arrival.alive - packets) for arrival in self.arrivals],
             [visit._replace(alive=visit.alive - packets) for visit in self.visits],

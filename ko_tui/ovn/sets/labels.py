@@ -48,6 +48,10 @@ class Labels(Generic[T]):
         numbers = (number for number, label in enumerate(self.numbering.values) if accepts(label))
         return Labels(self.space, self.numbering, self.relation & self.space.among(Variable.LABEL, numbers))
 
+    def within(self, packets: PacketSet) -> Labels[T]:
+        """Return the function for only some connections."""
+        return Labels(self.space, self.numbering, self.relation & packets)
+
     @property
     def packets(self) -> PacketSet:
         """The connections that have a label."""

@@ -6,7 +6,7 @@ from collections import defaultdict
 from functools import cache, partial
 
 from ko_tui.ovn.addresses import parse_networks
-from ko_tui.ovn.packet import DEFAULT_TTL, TCP_SYN, Protocol
+from ko_tui.ovn.packet import DEFAULT_TTL, ECHO_TYPES, TCP_SYN, Protocol
 from ko_tui.ovn.sets.fields import (
     CHASSIS,
     DATAPATH,
@@ -40,7 +40,6 @@ from ko_tui.ovn.simulate.southbound import parse_mac
 
 PROTOCOLS = (Protocol.TCP, Protocol.UDP, Protocol.SCTP, Protocol.ICMP)
 """By the value of the variable PROTOCOL. ICMP stands for a ping."""
-_ECHO_TYPES = {4: (8, 0), 6: (128, 129)}
 _SYN_ACK = 0x12
 _LINK = DATAPATH._replace(key="link")
 
@@ -122,7 +121,7 @@ class Stacks:
             DST_PORT: Free(Variable.PORT),
             TTL: DEFAULT_TTL,
             TCP_FLAGS: TCP_SYN,
-            ICMP_TYPE: _ECHO_TYPES[self._family][0],
+            ICMP_TYPE: ECHO_TYPES[self._family][0],
         }
         for bits, source in headers.items():
             self.first.write(bits, space.all, source)
@@ -189,7 +188,7 @@ class Stacks:
         for bits, value in (
             (TTL, DEFAULT_TTL),
             (TCP_FLAGS, _SYN_ACK),
-            (ICMP_TYPE, _ECHO_TYPES[self._family][1]),
+            (ICMP_TYPE, ECHO_TYPES[self._family][1]),
         ):
             fields.write(bits, packets, value)
         return self._address(fields, ports.mapped(lambda port: self._link_of.get(port, 0)))

@@ -22,7 +22,7 @@ from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.backend.network.writers.notes import missing_object_notes
 from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState
-from ko_tui.backend.paths.reach.port_partition import PortRange
+from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol

@@ -183,7 +183,7 @@ class PodSurvey:
     def _trace(self, cluster: Cluster, cancel: Cancel | None, on_change: OnChange) -> None:
         cpu_before = time.thread_time()
         self._confirm(cluster)
-        traced = current_traces(cluster, self.health, any_size=True, is_source=self._is_needed, cancel=cancel)
+        traced = current_traces(cluster, self.health, is_source=self._is_needed, cancel=cancel)
         if traced.connections.not_checked:
             self._fail(not_checked=traced.connections.not_checked, crashes=traced.connections.crashes)
             return

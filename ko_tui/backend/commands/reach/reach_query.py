@@ -178,7 +178,7 @@ def _verdicts(results: Iterable[Reach]) -> list[bool | None]:
 
 
 def _is_known(column: GridColumn) -> bool:
-    return not column.problem and None not in _verdicts(result for _, result in column.results.by_state())
+    return not column.problem and None not in _verdicts(result for _, result in column.results.by_state)
 
 
 def _findings(results: Sequence[Reach]) -> Iterator[Finding]:

@@ -75,22 +75,23 @@ def current_traces(
     cluster: Cluster,
     health: Health | None,
     *,
-    any_size: bool = False,
+    is_repeated: bool = False,
     is_source: EndpointFilter = any_endpoint,
     cancel: Cancel | None = None,
 ) -> Traced:
     """Return the connections of the selected pods, or why they were not checked. Raises only when cancelled.
 
-    They are traced again only after a change and a pause. A large cluster is traced only with ``any_size``. Commands
-    run only on nodes on which ``health`` shows a fault.
+    They are traced again only after a change and a pause. Commands run only on nodes on which ``health`` shows a
+    fault. Work that ``is_repeated`` leaves out a large cluster in strict mode, where each change means a download.
     """
     is_whole = is_source is any_endpoint
     cached = cluster.cache.peek(_KEY) if is_whole else None
     last: Traced = cached.value if cached else Traced(PodConnections(), 0.0)
     if now() < last.pause_until:
         return last
+    downloads = is_repeated and cluster.live and cluster.options.mode == STRICT
     try:
-        why = _why_not_traced(health, any_size=any_size) if health else ""
+        why = _why_not_traced(health, downloads=downloads) if health else ""
         traced = (
             Traced(PodConnections(not_checked=why), now())
             if why
@@ -108,11 +109,11 @@ def current_traces(
     return traced
 
 
-def _why_not_traced(health: Health, *, any_size: bool) -> str:
+def _why_not_traced(health: Health, *, downloads: bool) -> str:
     if are_all_down(health.plane.members):
         return tr("the databases are down")
-    if not any_size and (health.plane.logical_flows or 0) > LARGE_FLOWS:
-        return tr("the cluster is large. To trace them: ko-tui status --all-pods")
+    if downloads and (health.plane.logical_flows or 0) > LARGE_FLOWS:
+        return tr("the cluster is large. To trace them: ko-tui status")
     return ""
 
 

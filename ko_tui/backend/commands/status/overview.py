@@ -69,12 +69,7 @@ def recent_health(cluster: Cluster, cancel: Cancel | None) -> Cached[Health]:
 
 def trace_overview(cluster: Cluster, overview: Overview, cancel: Cancel | None = None) -> None:
     """Bring the connections up to date, for :func:`with_last_connections`. That takes seconds in a large cluster."""
-    current_traces(
-        cluster,
-        overview.collected,
-        any_size=cluster.options.mode != STRICT or not cluster.live,
-        cancel=cancel,
-    )
+    current_traces(cluster, overview.collected, is_repeated=True, cancel=cancel)
 
 
 def with_last_connections(cluster: Cluster, overview: Overview) -> Overview:

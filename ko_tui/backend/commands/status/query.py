@@ -114,8 +114,6 @@ class Status(Query[StatusResult], frozen=True):
     shallow: Annotated[bool, option("do not query the nodes")] = False
     all_nodes: Annotated[bool, option("query every node")] = False
 
-    all_pods: Annotated[bool, option("trace the connections of all pods, even in a large cluster")] = False
-
     output_formats: ClassVar = (*Query.output_formats, "prometheus")
     judges_network: ClassVar = False  # its findings have the doubts already
     json_indent: ClassVar = None
@@ -148,7 +146,7 @@ class Status(Query[StatusResult], frozen=True):
         health = with_connections(
             cluster,
             health,
-            current_traces(cluster, health, any_size=self.all_pods, cancel=cancel).connections,
+            current_traces(cluster, health, cancel=cancel).connections,
         )
         if cancel.cancelled:  # parts are missing, and the rest must not pass as healthy
             raise RequestCancelledError(tr("Stopped."))

@@ -69,7 +69,7 @@ def stock_ranking_findings(
     inventory = cluster.inventory()
     with (
         closing(NetworkState(cluster, inventory, old)) as before,
-        closing(NetworkState(cluster, inventory, new, objects, before)) as after,
+        closing(NetworkState(cluster, inventory, new, objects)) as after,
     ):
         losing = _lost_callers(compare(before, after, comparable_endpoints(inventory.endpoints)))
     if _are_same_pairs(losing, _lost_callers(comparison)):

@@ -230,9 +230,7 @@ class _RepairSearch:
         if applied is None:
             return None
         databases = self._copy.databases()
-        with closing(
-            NetworkState(self._cluster, self._inventory, databases, applied.objects, self._before)
-        ) as after:
+        with closing(NetworkState(self._cluster, self._inventory, databases, applied.objects)) as after:
             reach, extensions = self._trace(after, candidate)
             if len(candidate) < _MAX_EDITS:
                 self._queue += extensions

@@ -96,7 +96,7 @@ def try_change(
         new_databases = copy.databases()
     with (
         closing(NetworkState(cluster, inventory, old_databases)) as before,
-        closing(NetworkState(cluster, inventory, new_databases, applied.objects, before)) as after,
+        closing(NetworkState(cluster, inventory, new_databases, applied.objects)) as after,
         own_flows_state(cluster, inventory, old_databases, copy.own_southbound) as witness,
     ):
         existing = {endpoint.key for endpoint in inventory.endpoints}

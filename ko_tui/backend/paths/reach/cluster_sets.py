@@ -13,8 +13,8 @@ from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, PhysicalMacError, choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.simulator_cache import load_simulator
-from ko_tui.ovn.addresses import is_plain_address, split_addresses
-from ko_tui.ovn.sets.connections import EXAMPLE_ADDRESS, ConnectionSets
+from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, is_plain_address, split_addresses
+from ko_tui.ovn.sets.connections import ConnectionSets
 from ko_tui.ovn.sets.hosts import Hosts, Link, Sender
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from itertools import product
+from itertools import islice, product
 from typing import Literal
 
 from msgspec import Struct
@@ -13,29 +13,18 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.names.lookup import service_ports
-from ko_tui.backend.paths.reach.affected_pairs import AffectedPairs, PairSets
-from ko_tui.backend.paths.reach.block_tracer import BlockTracer, Outcomes
-from ko_tui.backend.paths.reach.changed_flows import FlowChanges, all_flows, changes_between
-from ko_tui.backend.paths.reach.endpoint_sets import EndpointSets, overlay
-from ko_tui.backend.paths.reach.network_state import CONNECTED, LOST, NetworkState
-from ko_tui.backend.paths.reach.outside_addresses import outside_client, outside_destinations
-from ko_tui.backend.paths.reach.pair_blocks import Connections, PairBlock
-from ko_tui.backend.paths.reach.port_partition import (
-    COMPARED_PROTOCOLS,
-    PORT_FIELD,
-    PortRange,
-    boundaries_of,
-    merge_ranges,
-    split_ports,
-)
+from ko_tui.backend.paths.reach.network_state import CONNECTED, LOST, Change, NetworkState, Outcomes
+from ko_tui.backend.paths.reach.port_ranges import USUAL_PROTOCOLS, PortRange, merge_ranges, split_ports
 from ko_tui.backend.paths.reach.reachability import reach_from
+from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import N_
-from ko_tui.ovn.language.match_parser import parse_or_none
-from ko_tui.ovn.packet import Protocol
-from ko_tui.ovn.simulate.port_masks import lowest_bit, mask_of
+from ko_tui.ovn.addresses import ANY_NETWORK, EXAMPLE_ADDRESS
+from ko_tui.util.bit_masks import masks_by_key, merge_masks, overlay, set_bits
+from ko_tui.util.regex import regex
 
+_COMPARED_PORT = regex(r"(?<![\w.:/\[])\d{1,5}(?![\w.:\]])")
+_MAX_DISPUTED = 1000  # pairs that are listed
 DNS_PORT = 53
 
 
@@ -97,17 +86,15 @@ class Effect(Struct, frozen=True):
 class NetworkComparison(Struct, frozen=True):
     """The effects of a change on the connections between ``endpoints``.
 
-    ``compared`` is the number of simulated connections, and ``flows`` that of the flows that differ. ``findings``
-    lists what could not be read. ``selected`` describes which pods the changed objects select, and ``refused`` why
+    ``findings`` lists what could not be read.
+    ``selected`` describes which pods the changed objects select, and ``refused`` why
     some objects would not take effect. ``disputed`` names pairs for which the witness of :func:`compare` disagrees.
     """
 
-    not_in_json = ("compared", "flows", "endpoints", "disputed")
+    not_in_json = ("endpoints", "disputed")
     also_in_json = ("changes",)
 
     effects: Sequence[Effect] = ()
-    compared: int = 0
-    flows: int = 0
     endpoints: tuple[Endpoint, ...] = ()
     notes: Sequence[str] = ()
     selected: Sequence[str] = ()
@@ -142,123 +129,34 @@ def compare(
 ) -> NetworkComparison:
     """Compare the connections from ``endpoints`` to each other, to Services and to the outside.
 
-    Only connections that the difference between the states can affect are simulated, and only one for all that hit
-    the same flows. Each simulation of ``before`` is repeated in the state ``witness``, which should be the same
-    network. Raises RequestCancelledError.
+    What the difference can affect is also compared between ``before`` and ``witness``, which should be the same
+    network. Raises RequestCancelledError and TooManyRulesError.
     """
-    changes = changes_between(before.simulator.southbound.database, after.simulator.southbound.database)
-    nat_addresses = {rule.external for rule in before.translations ^ after.translations}
-    comparison = NetworkComparison(
-        effects=[], flows=len(changes.flows), endpoints=tuple(endpoints), findings=after.findings
-    )
-    if not changes and not nat_addresses:
-        return comparison
-    if nat_addresses:  # the rules of a NAT gateway have no flows
-        changes = replace(
-            changes, ports=changes.ports | _ports_with_new_snat(before, after, endpoints), only_flows=False
-        )
-    inside = [*endpoints, *_services(before, after)]
-    sets = EndpointSets(
-        [*inside, *outside_destinations(changes.destination_prefixes() - nat_addresses, inside)]
-    )
-    classes = _classes(before, after, sets.endpoints)
-    tracer = BlockTracer(before, after, witness, changes, sets, classes)
-    affected = list(_affected_connections(before, after, changes, sets, classes))
-    effects = _effects(_changed_connections(tracer, affected, sets), sets)
+    from ko_tui.backend.paths.reach.difference import Difference  # loads the engine
+
+    roster = Roster(endpoints)
+    services = list(_services(before, after))
+    changed: list[tuple[Endpoint, Sequence[Change]]] = []
+    disputed: list[tuple[Endpoint, Sequence[Change]]] = []
+    with step(N_("evaluating the flows")):
+        for family in (4, 6):
+            if roster.with_family[family] or any(nic.ip(family) for nic in after.changed_nics.values()):
+                difference = Difference(before, roster, services, family)
+                changed += difference.to(after)
+                disputed += difference.to(witness) if witness else ()
+    effects = _effects(changed, roster, [*endpoints, *services])
     changed_receivers = {ip for effect in effects for endpoint in effect.destinations for ip in endpoint.ips}
-    forwarded = {rule.external for rule in after.translations if rule.internal in changed_receivers}
-    effects += _effects_from_outside(before, after, sorted(nat_addresses | forwarded))
-    return replace(comparison, effects=effects, compared=tracer.simulated, disputed=list(tracer.disputed))
+    addresses = {rule.external for rule in before.translations ^ after.translations}
+    addresses |= {rule.external for rule in after.translations if rule.internal in changed_receivers}
+    effects += _effects_from_outside(before, after, sorted(addresses))
+    pairs = list(dict.fromkeys(islice(_pairs(disputed, roster), _MAX_DISPUTED)))
+    return NetworkComparison(effects, tuple(endpoints), findings=after.findings, disputed=pairs)
 
 
-def _classes(before: NetworkState, after: NetworkState, endpoints: Sequence[Endpoint]) -> dict[int, int]:
-    """Return, by the number of each endpoint with a port, the set of those that differ only in groups and sets."""
-    members: dict[Hashable, list[int]] = {}
-    for number, endpoint in enumerate(endpoints):
-        if endpoint.lsp:
-            key = (before.equivalence_class(endpoint), after.equivalence_class(endpoint))
-            members.setdefault(key, []).append(number)
-    return {number: mask for numbers in members.values() for mask in [mask_of(numbers)] for number in numbers}
-
-
-def _affected_connections(
-    before: NetworkState,
-    after: NetworkState,
-    changes: FlowChanges,
-    sets: EndpointSets,
-    classes: Mapping[int, int],
-) -> Iterator[Connections]:
-    """Yield the connections that the changes can affect, divided by the classes of their ends."""
-    affected = AffectedPairs(changes, before.simulator.southbound, after.simulator.southbound, sets)
-    for family in (4, 6):
-        usable = sets.with_family(family)
-        protocols: dict[PairSets, list[Protocol]] = {}
-        for protocol in COMPARED_PROTOCOLS:
-            for pairs in affected.disjoint(family, protocol):
-                protocols.setdefault(pairs, []).append(protocol)
-        for pairs in protocols:
-            sources = list(_by_class(pairs.senders & usable, sets, classes))
-            for destination, destinations in _by_class(pairs.receivers & usable, sets, classes):
-                for traffic, (source, members) in product(
-                    _traffic(destination, family, protocols[pairs]), sources
-                ):
-                    if _can_simulate(source, destination):
-                        yield Connections(members, destinations, traffic)
-
-
-def _by_class(members: int, sets: EndpointSets, classes: Mapping[int, int]) -> Iterator[tuple[Endpoint, int]]:
-    """Yield the members of a set in each class, with the first of them."""
-    while members:
-        first = lowest_bit(members)
-        alike = members & classes.get(first, 1 << first)
-        members ^= alike
-        yield sets.endpoints[first], sets.interned(alike)
-
-
-def _traffic(
-    destination: Endpoint, family: int, protocols: Sequence[Protocol]
-) -> list[tuple[PortRange, ...]]:
-    """Return the traffic of each block for a destination: all ports together, or each port of a Service."""
-    if destination.kind != "service":
-        return [tuple(ports for protocol in protocols for ports in split_ports(family, protocol))]
-    served = {
-        (port.protocol, port.number) for port in service_ports(destination) if port.protocol in protocols
-    }
-    return [(PortRange(family, protocol, number, number),) for protocol, number in sorted(served)]
-
-
-def _can_simulate(source: Endpoint, destination: Endpoint) -> bool:
-    # OVN does not see what a node sends to a Service or to the outside.
-    return bool(source.lsp) and (source.kind != "node" or bool(destination.lsp))
-
-
-def _changed_connections(
-    tracer: BlockTracer, affected: Sequence[Connections], sets: EndpointSets
-) -> Iterator[tuple[Connections, Outcomes]]:
-    """Trace all of the ``affected`` connections, block by block. Yield those whose outcome changes."""
-    with step(N_("{done:,} of {count:,} pairs compared"), sum(map(_pair_count, affected))) as progress:
-        for whole in affected:
-            pending = [whole]
-            while pending:
-                connections = pending.pop()
-                if (block := PairBlock.of(connections, sets)) is not None:
-                    outcomes = tracer.trace(block)
-                    pending += block.cut_off
-                    connections = block.connections
-                    if outcomes.before != outcomes.after:
-                        yield connections, outcomes
-                progress.advance(_pair_count(connections) if _ends_with(connections, whole) else 0)
-
-
-def _ends_with(part: Connections, whole: Connections) -> bool:
-    """Return whether a part has the last port of the whole, with which its pairs count as compared."""
-    last = part.traffic[-1]
-    whole_last = whole.traffic[-1]
-    return (last.protocol, last.high) == (whole_last.protocol, whole_last.high)
-
-
-def _pair_count(connections: Connections) -> int:
-    return connections.sources.bit_count() * connections.destinations.bit_count()
+def _pairs(changed: Iterable[tuple[Endpoint, Sequence[Change]]], roster: Roster) -> Iterator[tuple[str, str]]:
+    for destination, changes in changed:
+        for sources in {change.sources & ~roster.bit(destination) for change in changes}:
+            yield from ((source.short_key, destination.short_key) for source in roster.members(sources))
 
 
 _PortChange = tuple[PortRange, Outcomes]
@@ -266,57 +164,56 @@ _Changes = tuple[tuple[Outcomes, tuple[PortRange, ...]], ...]
 """All that changes between two endpoints: the ports with each pair of outcomes."""
 
 
-def _effects(changed: Iterable[tuple[Connections, Outcomes]], sets: EndpointSets) -> list[Effect]:
+def _effects(
+    changed: Sequence[tuple[Endpoint, Sequence[Change]]], roster: Roster, inside: Sequence[Endpoint]
+) -> list[Effect]:
     """Return the effects, in which destinations are together if the same changes for the same sources."""
-    labelled = (
-        (destinations, (sources, (ports, outcomes)))
-        for (sources, destinations, traffic), outcomes in changed
-        for ports in traffic
+    outside = sorted((end for end, _ in changed if end.kind == "address"), key=lambda end: end.name)
+    order = {endpoint: position for position, endpoint in enumerate((*inside, *outside))}
+    ends = list(dict.fromkeys((*roster.senders, *order)))
+    numbers = {endpoint: number for number, endpoint in enumerate(ends)}
+    destinations_of = merge_masks(
+        (change, 1 << numbers[end]) for end, changes in changed for change in changes
     )
-    merged: dict[tuple[int, _Changes], int] = {}
-    for destinations, labels in overlay(labelled):
-        for changes, sources in _sources_by_changes(labels).items():
-            if destinations.bit_count() == 1:
-                sources &= ~destinations
-            merged[sources, changes] = merged.get((sources, changes), 0) | destinations
-    members = cache(sets.members)
-    divided = sorted(_by_families(merged, sets), key=lambda item: tuple(map(lowest_bit, item[0])))
-    return [
-        Effect(members(pairs.senders), members(pairs.receivers), ranges, *outcomes)
-        for pairs, changes in divided
+    merged = merge_masks(
+        ((_others(sources, destinations), changes), destinations)
+        for destinations, common in overlay((mask, change) for change, mask in destinations_of.items())
+        for changes, sources in _sources_by_changes(common).items()
+    )
+    members = cache(
+        lambda mask: tuple(sorted((ends[number] for number in set_bits(mask)), key=order.__getitem__))
+    )
+    effects = [
+        Effect(members(sources), members(destinations), ranges, *outcomes)
+        for sources, destinations, changes in _by_families(merged, ends)
         for outcomes, ranges in changes
     ]
+    return sorted(effects, key=lambda effect: (order[effect.sources[0]], order[effect.destinations[0]]))
+
+
+def _others(ends: int, peers: int) -> int:
+    """Return some endpoints without their only peer, which is not paired with itself."""
+    return ends & ~peers if peers.bit_count() == 1 else ends
 
 
 def _by_families(
-    merged: Mapping[tuple[int, _Changes], int], sets: EndpointSets
-) -> Iterator[tuple[PairSets, _Changes]]:
+    merged: Mapping[tuple[int, _Changes], int], ends: Sequence[Endpoint]
+) -> Iterator[tuple[int, int, _Changes]]:
     """Divide pairs so that all members of a side have the same IP families."""
-    ipv4, ipv6 = map(sets.with_family, (4, 6))
-    stacks = (ipv4 & ipv6, ipv4 & ~ipv6, ipv6 & ~ipv4)
+    stacks = masks_by_key((bool(end.ip(4)), bool(end.ip(6))) for end in ends).values()
     for ((senders, changes), receivers), source_stack, destination_stack in product(
         merged.items(), stacks, stacks
     ):
-        sources = senders & source_stack
-        destinations = receivers & destination_stack
-        if destinations.bit_count() == 1:
-            sources &= ~destinations
-        if sources.bit_count() == 1:
-            destinations &= ~sources
+        sources = _others(senders & source_stack, receivers & destination_stack)
+        destinations = _others(receivers & destination_stack, sources)
         if sources and destinations:
-            yield PairSets(sources, destinations), changes
+            yield sources, destinations, changes
 
 
-def _sources_by_changes(labels: Iterable[tuple[int, _PortChange]]) -> dict[_Changes, int]:
+def _sources_by_changes(changes: Iterable[Change]) -> dict[_Changes, int]:
     """Return the sources that have the same changes, from the sources of each change."""
-    sources_of: dict[_PortChange, int] = {}
-    for sources, change in labels:
-        sources_of[change] = sources_of.get(change, 0) | sources
-    alike: dict[_Changes, int] = {}
-    for sources, port_changes in overlay((sources, change) for change, sources in sources_of.items()):
-        changes = _by_outcomes(port_changes)
-        alike[changes] = alike.get(changes, 0) | sources
-    return alike
+    parts = overlay((sources, (ports, outcomes)) for sources, ports, outcomes in changes)
+    return merge_masks((_by_outcomes(port_changes), sources) for sources, port_changes in parts)
 
 
 def _by_outcomes(port_changes: Iterable[_PortChange]) -> _Changes:
@@ -330,13 +227,13 @@ def _effects_from_outside(
     before: NetworkState, after: NetworkState, addresses: Sequence[str]
 ) -> Iterator[Effect]:
     """Yield the effects on a client outside that connects to external addresses of routers."""
-    boundaries = _port_boundaries(before, after) if addresses else {}
+    boundaries = _port_boundaries(before, after) if addresses else set()
     for address in addresses:
         family = 6 if ":" in address else 4
-        client = outside_client(family)
+        client = Endpoint("address", ANY_NETWORK[family], ips=(EXAMPLE_ADDRESS[family],))
         changed = []
-        for protocol in COMPARED_PROTOCOLS:
-            for ports in split_ports(family, protocol, boundaries[protocol]):
+        for protocol in USUAL_PROTOCOLS:
+            for ports in split_ports(family, protocol, boundaries):
                 request = TraceRequest(client.ips[0], address, protocol, dst_port=ports.low)
                 outcomes = Outcomes(_trace(before, request, client), _trace(after, request, client))
                 if outcomes.before != outcomes.after:
@@ -347,32 +244,19 @@ def _effects_from_outside(
         )
 
 
-def _port_boundaries(before: NetworkState, after: NetworkState) -> dict[Protocol, set[int]]:
-    """Return the ports at which any flow, or any rule of a NAT gateway, can treat a packet differently."""
-    rules = before.translations | after.translations
-    translated = {int(word) for rule in rules for word in rule.ports.split() if word.isdecimal()}
-    flows = all_flows(before.simulator.southbound.database, after.simulator.southbound.database)
-    boundaries = {protocol: translated | {port + 1 for port in translated} for protocol in Protocol}
-    for text in {row.match for row in flows if PORT_FIELD.search(row.match)}:
-        if (match := parse_or_none(text)) is not None:
-            for protocol, ports in boundaries_of(match).items():
-                boundaries[protocol].update(ports)
-    return boundaries
+def _port_boundaries(before: NetworkState, after: NetworkState) -> set[int]:
+    """Return the ports at which a rule can treat a packet differently. Those of NAT gateways are in no flow."""
+    texts = {rule.ports.replace(":", " ") for rule in before.translations | after.translations}
+    for state, table in product((before, after), ("ACL", "Logical_Router_Policy")):
+        texts.update(row["match"] for row in state.cluster.database("nb").table(table).rows(("match",)))
+    return {
+        int(port) + offset for text in texts for port in _COMPARED_PORT.findall(text) for offset in (0, 1)
+    }
 
 
 def _trace(state: NetworkState, request: TraceRequest, client: Endpoint) -> str:
     reach, _ = reach_from(state.cluster, request, client)
     return CONNECTED if reach.reached else ""
-
-
-def _ports_with_new_snat(
-    before: NetworkState, after: NetworkState, endpoints: Sequence[Endpoint]
-) -> frozenset[str]:
-    return frozenset(
-        endpoint.lsp
-        for endpoint in endpoints
-        if before.snat_address(endpoint, 4) != after.snat_address(endpoint, 4)
-    )
 
 
 def _services(before: NetworkState, after: NetworkState) -> Iterator[Endpoint]:

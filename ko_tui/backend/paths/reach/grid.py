@@ -86,8 +86,7 @@ class GridColumn(Struct, frozen=True):
         """Return the cell of each group that has sources, by the group's name."""
         if by not in self._cells:
             masks = merge_masks(
-                ((reach.state, reach.reached, reach.only_ovn), mask)
-                for mask, reach in self.results.by_state()
+                ((reach.state, reach.reached, reach.only_ovn), mask) for mask, reach in self.results.by_state
             )
             groups = self.results.roster.groups(_GROUP_OF[by])
             counts = zip(

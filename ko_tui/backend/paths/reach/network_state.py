@@ -2,25 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping
 from functools import cached_property
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address, pod_endpoints
 from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.kinds.nat_gateways import VpcNatGateway
 from ko_tui.backend.access.kinds.registry import GATEWAY_NAT_KINDS
-from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.snapshot.copied_source import ChangedObjects, CopiedSource
-from ko_tui.backend.access.source import NETWORK_POLICIES, PODS
+from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import inventory_findings, known_objects
-from ko_tui.backend.paths.reach.affected_pairs import NEXT_HOP_ACTION
-from ko_tui.backend.paths.reach.block_traffic import ECHO_TYPES
-from ko_tui.backend.paths.reach.classes import port_addresses
-from ko_tui.backend.paths.reach.pair_blocks import names_sets
+from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.backend.paths.trace.next_hop import choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.return_path import TCP_SYN_ACK
@@ -29,28 +25,23 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import merge_lists, parse_address, parse_networks
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, TCP_SYN, Packet, Protocol, split_port
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, ECHO_TYPES, TCP_SYN, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.conntrack import Tracker
-from ko_tui.ovn.simulate.equivalence import EquivalenceClasses, FlowRow
-from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.output_tree import layout
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.util.regex import regex
 
+if TYPE_CHECKING:
+    from ko_tui.ovn.sets.connections import ConnectionSets
+
 CONNECTED = "connected"
 LOST = "✖"
 
-_NEIGHBOUR_TABLES: Sequence[tuple[DatabaseName, str]] = (
-    ("sb", "Port_Binding"),
-    ("sb", "MAC_Binding"),
-    ("nb", "Logical_Switch_Port"),
-)
-"""The tables from which a sender gets the MAC address of its next hop."""
 _OUTPUT = regex(r'/\* output to "(.*)", type "(.*)" \*/')
 _BACKENDS = regex(r"\bbackends=([^;)]+)")
-_RESIDENT_PORT = regex(r'is_chassis_resident\("([^"]+)"')
+_NEXT_HOP = regex(r"\b(?:xx)?reg0 = ([0-9a-fA-F.:]+);")
 _NEIGHBOR_REQUEST = regex(r"\b(?:arp|nd_ns) \{")
 
 
@@ -69,21 +60,26 @@ class ConnectionOutcome(NamedTuple):
     - for a Service: its backends, with LOST after those that do not respond;
     - for an address outside: the next hop, followed by ``(SNAT ADDRESS)`` if the source is translated.
 
-    ``steps`` are the tables that its packets pass; None if they go to the backends of a Service.
     ``physical`` is whether it leaves through a NIC or NAT gateway.
     """
 
     text: str
-    steps: Sequence[Step] | None = ()
     physical: bool = False
 
 
-AlikeBackends = Callable[[Endpoint, Sequence[Step], Sequence[Endpoint]], Iterable[Endpoint]]
-"""Gets a backend, the steps of a connection to it, and other backends. Returns those that take the same steps."""
+class Outcomes(NamedTuple):
+    """The texts of a ConnectionOutcome in two states."""
+
+    before: str
+    after: str
 
 
-def _no_alike_backends(_: Endpoint, __: Sequence[Step], ___: Sequence[Endpoint]) -> Iterable[Endpoint]:
-    return ()
+class Change(NamedTuple):
+    """The connections of a mask of sources to some ports, whose outcome differs between two states."""
+
+    sources: int
+    ports: PortRange
+    outcomes: Outcomes
 
 
 class NatTranslation(NamedTuple):
@@ -98,8 +94,8 @@ class NatTranslation(NamedTuple):
 class NetworkState:
     """Simulates connections in a northbound (``nb``) and a southbound (``sb``) database.
 
-    ``changed`` are the Kubernetes objects that differ from those of ``cluster``. Flows that the state ``base`` also has
-    are not analysed again. ``findings`` lists what could not be read. Close the state after use.
+    ``changed`` are the Kubernetes objects that differ from those of ``cluster``.
+    ``findings`` lists what could not be read. Close the state after use.
     """
 
     def __init__(
@@ -108,7 +104,6 @@ class NetworkState:
         inventory: Inventory,
         databases: Mapping[str, Database],
         changed: ChangedObjects = MappingProxyType({}),
-        base: NetworkState | None = None,
     ) -> None:
         source: Any = CopiedSource(cluster.source, databases, changed)
         self.cluster = Cluster(source, cluster.options)
@@ -121,57 +116,14 @@ class NetworkState:
         }
         self.simulator = Simulator(databases["sb"])
         use_simulator(self.cluster, self.simulator, databases["sb"])
-        self._base = base
-        self._has_neighbours_of_base = (
-            base is not None
-            and all(resource == NETWORK_POLICIES for resource, _ in changed)
-            and all(
-                databases[name].table(table) is base.cluster.database(name).table(table)
-                for name, table in _NEIGHBOUR_TABLES
-            )
-        )
+        self.connection_sets: dict[int, ConnectionSets] = {}  # by IP family, for further comparisons
         self._macs: dict[Hashable, str] = {}
         self.changed_nics = _changed_nics(changed)
         self._owners = by_address([*self.changed_nics.values(), *inventory.endpoints])
-        self._endpoints = inventory.endpoints
 
     def close(self) -> None:
         """Stop the threads of this state."""
         self.cluster.close()
-
-    def equivalence_class(self, endpoint: Endpoint) -> Hashable:
-        """Return a value that is equal for endpoints that only the flows with groups and sets distinguish."""
-        number = self._class_numbers.get(endpoint.lsp)
-        families = tuple(":" in ip for ip in endpoint.ips)
-        if number is None or endpoint.key in self.changed_nics:
-            return endpoint.key
-        location = (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway, endpoint.cidr)
-        snat = (self.snat_address(endpoint, 4), self.snat_address(endpoint, 6))
-        return number, families, location, snat, self._base and self._base._class_numbers.get(endpoint.lsp)
-
-    @cached_property
-    def _class_numbers(self) -> dict[str, int]:
-        """The number of each port's class. With a base, only the flows that differ from it count."""
-        index = self.simulator.index
-        tables = [index.rows]
-        if self._base is not None:
-            base_rows = self._base.simulator.index.rows
-            tables = [index.rows.without(base_rows), base_rows.without(index.rows)]
-        resident: set[str] = set()
-
-        def flows() -> Iterator[tuple[str, FlowRow]]:
-            for uuid, row in (flow for table in tables for flow in table.structs(FlowRow)):
-                if "is_chassis_resident" in row.match:
-                    resident.update(_RESIDENT_PORT.findall(row.match))
-                if not names_sets(row.match):
-                    yield uuid, row
-
-        ports = port_addresses(self._endpoints)
-        classes = EquivalenceClasses(index, ports, flows())
-        nodes = set(map(index.southbound.chassis_of, resident))
-        numbers: dict[Hashable, int] = {}
-        signatures = ((port, classes.signature(port, nodes)) for port in ports)
-        return {port: numbers.setdefault(key, len(numbers)) for port, key in signatures if key is not None}
 
     def snat_address(self, endpoint: Endpoint, family: int) -> str:
         """Return the source address that an endpoint's packets have on a physical network; "" without SNAT."""
@@ -191,13 +143,7 @@ class NetworkState:
                 by_mask.setdefault(int(network.netmask), {})[int(network.network_address)] = rule.external
         return rules
 
-    def outcome(
-        self,
-        source: Endpoint,
-        destination: Endpoint,
-        traffic: Traffic,
-        alike: AlikeBackends = _no_alike_backends,
-    ) -> ConnectionOutcome:
+    def outcome(self, source: Endpoint, destination: Endpoint, traffic: Traffic) -> ConnectionOutcome:
         """Simulate a connection. A pod that was replaced takes part with its new addresses."""
         source = self.changed_nics.get(source.key, source)
         destination = self.changed_nics.get(destination.key, destination)
@@ -205,10 +151,10 @@ class NetworkState:
         if request is None:
             return ConnectionOutcome("")
         if destination.kind == "service":
-            return self._service_outcome(source, destination, traffic, request, alike)
+            return self._service_outcome(source, destination, traffic, request)
         if destination.kind == "address":
             return self._outside_outcome(source, traffic.family, request)
-        return self._round_trip(source, destination, traffic, request)
+        return ConnectionOutcome(CONNECTED if self._round_trip(source, destination, traffic, request) else "")
 
     def _outside_outcome(self, source: Endpoint, family: int, request: Simulation) -> ConnectionOutcome:
         outputs = _outputs(request) - {source.lsp}  # a packet that returns is a router's reply
@@ -216,68 +162,40 @@ class NetworkState:
         physical = any(port.startswith(("localnet.", "vpc-nat-gw-")) for port in outputs)
         has_unknown_next_hop = not physical and _NEIGHBOR_REQUEST.search(actions)
         if has_unknown_next_hop or not outputs:
-            return ConnectionOutcome("", request.steps)
-        hops = NEXT_HOP_ACTION.findall(actions)
+            return ConnectionOutcome("")
+        hops = _NEXT_HOP.findall(actions)
         text = hops[-1] if hops else ", ".join(sorted(outputs))
         if physical and (address := self.snat_address(source, family)):
             text = f"{text} (SNAT {address})"
-        return ConnectionOutcome(text, request.steps, physical)
+        return ConnectionOutcome(text, physical)
 
     def _round_trip(
         self, source: Endpoint, destination: Endpoint, traffic: Traffic, request: Simulation
-    ) -> ConnectionOutcome:
-        """Return CONNECTED if the request arrives, and so does its reply."""
+    ) -> bool:
+        """Return whether the request arrives, and so does its reply."""
         if destination.lsp not in _outputs(request):
-            return ConnectionOutcome("", request.steps)
+            return False
         reply = self._send(destination, source, traffic, reply_to=request)
-        if reply is None:
-            return ConnectionOutcome("")
-        return ConnectionOutcome(
-            CONNECTED if source.lsp in _outputs(reply) else "", [*request.steps, *reply.steps]
-        )
+        return reply is not None and source.lsp in _outputs(reply)
 
     def _service_outcome(
-        self, source: Endpoint, service: Endpoint, traffic: Traffic, request: Simulation, alike: AlikeBackends
+        self, source: Endpoint, service: Endpoint, traffic: Traffic, request: Simulation
     ) -> ConnectionOutcome:
-        """Return which backends of a Service respond."""
         backend_lists = _BACKENDS.findall(_actions(request))
         backends = backend_lists[-1].split(",") if backend_lists else []
-        requests = dict.fromkeys(
-            backends[:1] if len(backend_lists) == 1 else (), request
-        )  # it took the first one
-        responds: dict[str, bool] = {}
-        for pending in self._comparable_backends(backends, traffic.family):
-            while pending:
-                backend = next(iter(pending))
-                pod = pending.pop(backend)
-                sent = requests.get(backend) or self._send(source, service, traffic, backend=backend)
-                outcome = self._backend_outcome(source, traffic, backend, pod, sent)
-                ports = {other.lsp for other in alike(pod, outcome.steps or (), list(pending.values()))}
-                for same in [backend, *(name for name, other in pending.items() if other.lsp in ports)]:
-                    responds[same] = bool(outcome.text)
-                    pending.pop(same, None)
-        texts = (backend if responds[backend] else f"{backend} {LOST}" for backend in sorted(backends))
         return ConnectionOutcome(
-            ", ".join(texts) if any(responds.values()) else "", None if backends else request.steps
+            backends_text(
+                {backend: self._responds(source, service, traffic, backend) for backend in backends}
+            )
         )
 
-    def _comparable_backends(self, backends: Iterable[str], family: int) -> Iterable[dict[str, Endpoint]]:
-        """Return the backends with their pods, together if they have the same port and their pods' first addresses."""
-        groups: dict[object, dict[str, Endpoint]] = {}
-        for backend in backends:
-            host, port = split_port(backend)
-            pod = next(iter(self._owners.get(host, ())), Endpoint("address", host))
-            groups.setdefault(port if pod.ip(family) == host else backend, {})[backend] = pod
-        return groups.values()
-
-    def _backend_outcome(
-        self, source: Endpoint, traffic: Traffic, backend: str, pod: Endpoint, request: Simulation | None
-    ) -> ConnectionOutcome:
-        if request is None:
-            return ConnectionOutcome("")
-        if not pod.lsp or pod.lsp == source.lsp:  # outside OVN, or a hairpin: no reply can be simulated
-            return ConnectionOutcome(" ".join(_outputs(request)), request.steps)
-        return self._round_trip(source, pod, traffic._replace(port=int(split_port(backend)[1])), request)
+    def _responds(self, source: Endpoint, service: Endpoint, traffic: Traffic, backend: str) -> bool:
+        request = self._send(source, service, traffic, backend=backend)
+        host, port = split_port(backend)
+        pod = next(iter(self._owners.get(host, ())), source)
+        if request is None or pod.lsp == source.lsp:  # outside OVN, or a hairpin: no reply can be simulated
+            return request is not None and bool(_outputs(request))
+        return self._round_trip(source, pod, traffic._replace(port=int(port)), request)
 
     def _send(
         self,
@@ -301,8 +219,6 @@ class NetworkState:
 
     def _destination_mac(self, sender: Endpoint, receiver: Endpoint, family: int) -> str:
         """Return the MAC address that the sender puts on the packet; "" if it cannot resolve one."""
-        if self._base is not None and self._has_neighbours_of_base:
-            return self._base._destination_mac(sender, receiver, family)
         key = (sender.switch, receiver.key, family)
         if key not in self._macs:
             request = TraceRequest(sender.key, receiver.key, family=family)
@@ -311,6 +227,12 @@ class NetworkState:
             except (KoError, ValueError):
                 self._macs[key] = ""
         return self._macs[key]
+
+
+def backends_text(responds: Mapping[str, bool]) -> str:
+    """Return the text of a ConnectionOutcome, from whether each backend of a Service responds."""
+    texts = (backend if responds[backend] else f"{backend} {LOST}" for backend in sorted(responds))
+    return ", ".join(texts) if any(responds.values()) else ""
 
 
 def _changed_nics(changed: ChangedObjects) -> dict[str, Endpoint]:

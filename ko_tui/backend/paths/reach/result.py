@@ -115,6 +115,11 @@ class Reach(Struct, frozen=True):
         """All in it that may name an endpoint."""
         return self.why, *self.missed, *self.reasons, *self.unknown, self.cause.path if self.cause else ""
 
+    def names(self, endpoint: Endpoint) -> bool:
+        """Return whether its texts may have a name or an address of an endpoint."""
+        text = " ".join(self.texts)
+        return any(name and name in text for name in _names(endpoint))
+
     def leaks(self, protocol: str) -> bool:
         """Return whether data arrives although not every connection works. UDP needs no reply."""
         return self.partly or (protocol == "udp" and self.key == LOST_REPLY)
@@ -145,8 +150,7 @@ def _names(endpoint: Endpoint) -> tuple[str, ...]:
 
 def for_sources(traced: Reach, sources: Iterable[Endpoint]) -> Iterator[Reach]:
     """Yield a traced result for each equivalent source. They share its finding, unless that names the source."""
-    texts = traced.texts
-    is_named = any(name and name in text for name in _names(traced.source) for text in texts)
+    is_named = traced.names(traced.source)
     for source in sources:
         yield renamed(traced, source) if is_named else replace(traced, source=source)
 

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.paths.reach.result import Reach, for_sources, renamed, service_reach
+from ko_tui.backend.paths.reach.result import Reach, ReachState, for_sources, renamed, service_reach
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.i18n import english
 from ko_tui.util.bit_masks import lowest_bit
@@ -17,7 +19,7 @@ from ko_tui.util.bit_masks import lowest_bit
 _WORST_FIRST = {False: 0, None: 1, True: 2}
 
 
-class Example(Struct, frozen=True, eq=False):
+class Example(Struct, frozen=True, eq=False, dict=True):
     """The result of a traced connection, which may stand for others.
 
     ``backend`` is the pod or address behind a Service if the result is for that alone. ``is_egress`` is whether
@@ -29,20 +31,35 @@ class Example(Struct, frozen=True, eq=False):
     backend: Endpoint | None = None
     is_egress: bool = False
 
+    @cached_property
+    def state(self) -> Hashable:
+        """A value that is equal for examples that differ only in their reasons."""
+        return self.reach.state, self.reach.reached, self.reach.partly, self.backend is None
+
+    @cached_property
+    def is_named(self) -> bool:
+        """Whether its reason names one of its ends."""
+        return any(map(self.reach.names, filter(None, (self.reach.source, self.destination, self.backend))))
+
+    def between(self, source: Endpoint, destination: Endpoint, receiver: Endpoint) -> Reach:
+        """Return the result for other ends."""
+        backends = [(self.backend, receiver)] if self.backend else []
+        return renamed(self.reach, source, (self.destination, destination), *backends)
+
 
 Part = tuple[int, Example]
 """A mask of sources, and the connection that stands for theirs."""
 
 
 class Leg(NamedTuple):
-    """The way to a ``receiver``: the destination, or one ``backend`` of it. Sources in none of the ``parts`` connect."""
+    """The way to a ``receiver``: the destination, or one ``backend`` of it. Sources in no ``parts`` connect."""
 
     receiver: Endpoint
     backend: str
     parts: Sequence[Part]
 
 
-class Results(Struct, frozen=True):
+class Results(Struct, frozen=True, dict=True):
     """``pools`` has the legs for each mask of sources. Iteration yields a result for each source, the worst first.
 
     Only the sources in the mask ``checked`` are known to have working nodes: see ``Reach.only_ovn``.
@@ -81,12 +98,34 @@ class Results(Struct, frozen=True):
         for sources, legs in self.pools:
             yield from ((mask & sources, example) for leg in legs for mask, example in leg.parts)
 
-    def by_state(self) -> Iterator[tuple[int, Reach]]:
-        """Yield masks of sources, each with a result that has their state and verdict, but not their reason."""
+    def reasons(self) -> Counter[tuple[ReachState, str]]:
+        """Return how many of the sources that cannot connect have each state and reason."""
+        counts = Counter[tuple[ReachState, str]]()
+        for sources, result in self.by_state:
+            for why, count in () if result.reached else self.only(sources)._reasons(result):
+                counts[result.state, why] += count
+        return counts
+
+    def _reasons(self, result: Reach) -> Iterator[tuple[str, int]]:
+        """Yield the reasons of sources that have the same state, by the backend that their results show."""
+        shown = (*result.missed, *result.unknown, "")[0]
+        for sources, legs in self.pools:
+            leg = next((leg for leg in legs if leg.backend == shown), legs[0])
+            for mask, example in leg.parts if sources else ():
+                if mask & sources and not example.is_named:
+                    yield example.reach.why, (mask & sources).bit_count()
+                elif mask & sources:
+                    members = list(self.roster.members(mask & sources))
+                    first = example.between(members[0], self.destination, leg.receiver)
+                    yield from Counter(reach.why for reach in for_sources(first, members)).items()
+
+    @cached_property
+    def by_state(self) -> Sequence[tuple[int, Reach]]:
+        """Masks of sources, each with a result that has their state and verdict, but not their reason."""
         pools = [
             (mask, [leg._replace(parts=_by_state(leg.parts)) for leg in legs]) for mask, legs in self.pools
         ]
-        return replace(self, pools=pools)._blocks(is_named=False)
+        return list(replace(self, pools=pools)._blocks(is_named=False))
 
     def _blocks(self, *, is_named: bool = True) -> Iterator[tuple[int, Reach]]:
         for sources, legs in self.pools:
@@ -105,9 +144,7 @@ class Results(Struct, frozen=True):
         by_backend = {}
         for position, example in examples.items():
             leg = legs[position]
-            pairs = [(example.destination, self.destination)]
-            pairs += [(example.backend, leg.receiver)] if example.backend else []
-            reach = renamed(example.reach, source, *pairs) if is_named else example.reach
+            reach = example.between(source, self.destination, leg.receiver) if is_named else example.reach
             if example.backend is None:
                 return reach
             by_backend[leg.backend] = reach
@@ -121,8 +158,7 @@ def _order(result: Reach) -> tuple[int, bool, str, str]:
 def _by_state(parts: Iterable[Part]) -> list[Part]:
     merged: dict[Hashable, Part] = {}
     for mask, example in parts:
-        reach = example.reach
-        state = reach.state, reach.reached, reach.key, reach.cause is None, example.backend is None
+        state = example.state
         merged[state] = (merged[state][0] | mask if state in merged else mask), example
     return list(merged.values())
 

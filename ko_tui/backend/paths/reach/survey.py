@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.progress import step
@@ -113,8 +113,11 @@ class Survey:
         return self._space.point(values) | self._sets.to(*senders) | self._connections(served)
 
     def _connections(self, targets: Iterable[TargetPort]) -> PacketSet:
+        on = cache(self._sets.on)
         ports = ((end.ip(self._family), protocol, port) for end, protocol, port in targets)
-        return self._space.union(self._space.point(self._sets.values(*port)) for port in ports if port[0])
+        return self._space.union(
+            self._sets.to(address) & on(protocol, port, port) for address, protocol, port in ports if address
+        )
 
     def _evaluation(self, extent: Extent) -> tuple[Evaluation, Labels[Ending]]:
         if extent not in self._evaluations:

@@ -1,0 +1,174 @@
+"""Find the connections whose outcome differs between two states, on all ports."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from ipaddress import IPv4Network, IPv6Network, ip_network
+from itertools import product
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.progress import counted
+from ko_tui.backend.model.names.lookup import service_ports
+from ko_tui.backend.paths.reach.network_state import Change, NetworkState, Outcomes, Traffic
+from ko_tui.backend.paths.reach.port_ranges import USUAL_PROTOCOLS, PortRange, split_ports
+from ko_tui.backend.paths.reach.roster import Roster
+from ko_tui.backend.paths.reach.state_sets import StateSets
+from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import ANY_NETWORK, parse_networks
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, Protocol
+from ko_tui.ovn.sets.changes import changed_destinations
+from ko_tui.ovn.sets.evaluation import Extent
+from ko_tui.ovn.sets.space import PacketSet, Variable
+from ko_tui.ovn.sets.stacks import PROTOCOLS
+from ko_tui.util.bit_masks import set_bits
+
+_SHORTEST_SERVICE_PREFIX = 12  # Kubernetes allows no larger network for Services
+_Values = Mapping[Variable, int]
+Changes = Iterator[tuple[Endpoint, Sequence[Change]]]
+"""What changes for each destination."""
+
+
+class Difference:
+    """Compares one state with others in one IP family: from a roster to its senders, to Services and to the outside.
+
+    The methods raise RequestCancelledError and TooManyRulesError.
+    """
+
+    def __init__(
+        self, state: NetworkState, roster: Roster, services: Sequence[Endpoint], family: int
+    ) -> None:
+        self._roster = roster
+        self._services = services
+        self._family = family
+        self._before = StateSets(state, roster, services, family, None)
+        self._sets = self._before.sets
+        self._space = self._sets.space
+        self._gateway_addresses = {rule.external for rule in state.translations}
+        with self._space.bounded():
+            from_pods = ~self._sets.from_senders(
+                set_bits(roster.nodes)
+            )  # a node sends only to ports through OVN
+            self._to_services = self._space.union(self._service_ports()) & from_pods
+            to_senders = self._space.between(Variable.DESTINATION, 0, len(roster.senders) - 1)
+            self._question = to_senders | self._to_services | (self._sets.to_outside & from_pods)
+
+    def _service_ports(self) -> Iterator[PacketSet]:
+        for number, service in enumerate(self._services, len(self._roster.senders)):
+            to_service = self._space.equal(Variable.DESTINATION, number)
+            for port in service_ports(service):
+                yield to_service & self._sets.on(port.protocol, port.number, port.number)
+
+    def to(self, state: NetworkState) -> Changes:
+        """Yield what is different in a state. The next call compares only what this state can affect."""
+        with self._space.bounded():
+            self._sets.evaluate(self._question)
+            self._sets.evaluate(self._to_services, Extent.HAIRPINS)
+            after = StateSets(state, self._roster, self._services, self._family, self._before)
+            unaffected = after.evaluation.covered
+            suspects = self._suspects(after, self._question - unaffected)
+            self._gateway_addresses |= {rule.external for rule in state.translations}
+            yield from self._inside(after, suspects)
+            for destination, values in self._outside(after, suspects):
+                yield destination, list(self._changes(after, destination, values, suspects))
+            self._question = self._question - unaffected if unaffected else suspects
+
+    def _suspects(self, after: StateSets, affected: PacketSet) -> PacketSet:
+        """Return the connections that end differently for some backend or next hop, or that may."""
+        before = self._before
+        to_services = self._to_services & self._question
+        differences = [
+            before.passing(affected).relation ^ after.passing(affected).relation,
+            before.passing(to_services, Extent.HAIRPINS).relation
+            ^ after.passing(to_services, Extent.HAIRPINS).relation,
+            before.evaluation.backends.relation ^ after.evaluation.backends.relation,
+            before.unknown | after.unknown,
+        ]
+        for address, senders in after.by_snat.items():  # the rules of a NAT gateway have no flows
+            translated = self._sets.from_senders(set_bits(senders & ~before.by_snat.get(address, 0)))
+            differences.append(translated & self._sets.to_outside)
+        choices = (Variable.BACKEND, Variable.NEXT_HOP, Variable.LABEL)
+        return self._question & self._space.union(self._space.without(each, *choices) for each in differences)
+
+    def _inside(self, after: StateSets, suspects: PacketSet) -> Changes:
+        """Compare one pod for all whose connections have the same endings."""
+        space = self._space
+        destinations = [*self._roster.senders, *self._services]
+        numbers = space.mask(
+            space.project(suspects - self._sets.to_outside, Variable.DESTINATION), Variable.DESTINATION
+        )
+        relations = [state.passing(suspects).relation for state in (self._before, after)]
+        unknown = self._before.unknown | after.unknown
+        known: dict[object, list[Change]] = {}
+        for number in counted(list(set_bits(numbers)), N_("{done:,} of {count:,} destinations compared")):
+            destination = destinations[number]
+            values = {Variable.DESTINATION: number}
+            is_unique = (
+                not destination.lsp or after.shares_address(destination) or space.given(unknown, values)
+            )
+            key = number if is_unique else tuple(space.given(relation, values) for relation in relations)
+            if key not in known:
+                known[key] = list(self._changes(after, destination, values, suspects))
+            yield destination, known[key]
+
+    def _outside(self, after: StateSets, suspects: PacketSet) -> Iterator[tuple[Endpoint, _Values]]:
+        """Yield each prefix that the changed flows name, and "any", with an address that is in no longer one."""
+        if not (suspects := suspects & self._sets.to_outside):
+            return
+        own = {*(sender.cidr for sender in self._roster.senders), *self._gateway_addresses}
+        own.update(address for sender in self._roster.senders for address in sender.ips[1:])
+        suspects -= self._sets.outside_in(network for text in own for network in parse_networks(text))
+        named = changed_destinations(self._sets.network, after.sets.network) | {
+            ip_network(ANY_NETWORK[self._family])
+        }
+        for network in sorted(named, key=lambda network: (-network.prefixlen, str(network))):
+            within = self._sets.outside_in([network])
+            example = self._sets.example(suspects & within)
+            suspects -= within
+            if example is not None and not self._has_services(network):
+                values = {
+                    variable: example.values[variable]
+                    for variable in (Variable.DESTINATION, Variable.OUTSIDE)
+                }
+                yield Endpoint("address", str(network), ips=(example.destination,)), values
+
+    def _has_services(self, network: IPv4Network | IPv6Network) -> bool:
+        addresses = (
+            each[0] for service in self._services for each in parse_networks(service.ip(self._family))
+        )
+        return network.prefixlen >= _SHORTEST_SERVICE_PREFIX and any(
+            address in network for address in addresses
+        )
+
+    def _changes(
+        self, after: StateSets, destination: Endpoint, to: _Values, suspects: PacketSet
+    ) -> Iterator[Change]:
+        space = self._space
+        for ports, values in self._port_ranges(after, to, suspects):
+            if sources := space.mask(space.given(suspects, values)):
+                traffic = Traffic(self._family, ports.protocol, ports.low)
+                old, new = (
+                    state.outcomes(destination, traffic, values, sources) for state in (self._before, after)
+                )
+                for (was, earlier), (now, later) in product(old.items(), new.items()):
+                    if was != now and earlier & later:
+                        yield Change(earlier & later, ports, Outcomes(was, now))
+
+    def _port_ranges(
+        self, after: StateSets, to: _Values, suspects: PacketSet
+    ) -> Iterator[tuple[PortRange, _Values]]:
+        """Yield the ranges of ports within which no ending differs, each with the variables of its first."""
+        space = self._space
+        sets = (suspects, *(state.evaluation.endings.relation for state in (self._before, after)))
+        for protocol in self._protocols(after):
+            values = {
+                **to,
+                Variable.PROTOCOL: PROTOCOLS.index(protocol),
+                Variable.SOURCE_PORT: DEFAULT_SOURCE_PORT,
+            }
+            edges = {edge for each in sets for edge in space.edges(space.given(each, values), Variable.PORT)}
+            for ports in split_ports(self._family, protocol, edges):
+                yield ports, {**values, Variable.PORT: ports.low}
+
+    def _protocols(self, after: StateSets) -> Iterable[Protocol]:
+        """Leave out SCTP unless a rule or a Service names it."""
+        return PROTOCOLS if self._before.names_sctp or after.names_sctp else USUAL_PROTOCOLS
