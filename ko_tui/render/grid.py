@@ -12,7 +12,7 @@ from rich.cells import cell_len
 
 from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, failure_reasons, group_names
 from ko_tui.backend.paths.reach.result import Reach, ReachState
-from ko_tui.i18n import N_, plural, tr
+from ko_tui.i18n import N_, english, plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, spaced, warnings
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.reach import reach_groups, reach_lines, reach_reason, reach_state, state_word
@@ -213,7 +213,7 @@ def reason_lines(columns: Sequence[GridColumn], limit: int | None) -> list[Line]
         counts.update(found)
         for reason in found:
             titles.setdefault(reason, []).append(column.target.title)
-    shown = sorted(counts, key=lambda reason: (reason[0], -counts[reason]))[:limit]
+    shown = sorted(counts, key=lambda reason: (reason[0], -counts[reason], english(reason[1])))[:limit]
     lines: list[Line] = [
         [
             state_word(state),

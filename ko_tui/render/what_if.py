@@ -322,7 +322,7 @@ def _ports_text(ranges: Sequence[PortRange]) -> str:
     included = [_range_text(ports.protocol, ports.low, ports.high) for ports in ranges]
     if all(ports.protocol == "tcp" and ports.low == ports.high for ports in ranges):
         return ", ".join(included)
-    excluded = [*_gaps(ranges, "tcp"), *_gaps(ranges, "udp")]
+    excluded = [*_gaps(ranges, "tcp"), *_gaps(ranges, "udp"), *_gaps(ranges, "sctp")]
     if all(ports.protocol != "icmp" for ports in ranges):
         excluded.append("ICMP")
     if not excluded:

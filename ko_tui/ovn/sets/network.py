@@ -85,12 +85,6 @@ class Network:
                 stage = self._stage(uuids[0])
                 yield from (self._flow(uuid, table, stage, owner) for uuid in uuids)
 
-    def loaded_flows(self) -> Iterator[Flow]:
-        """Yield the flows of the tables that packets have reached."""
-        for levels in list(self.levels_by_table.values()):
-            for level in levels:
-                yield from level.all_flows()
-
     def acls(self) -> Iterator[Flow]:
         """Yield the flows in the tables of ACLs."""
         keys = {key for tables in self.index.flows_by_owner.values() for key in tables}

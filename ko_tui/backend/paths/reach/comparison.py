@@ -14,12 +14,13 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.paths.reach.network_state import CONNECTED, LOST, Change, NetworkState, Outcomes
-from ko_tui.backend.paths.reach.port_ranges import USUAL_PROTOCOLS, PortRange, merge_ranges, split_ports
+from ko_tui.backend.paths.reach.port_ranges import PortRange, merge_ranges, split_ports
 from ko_tui.backend.paths.reach.reachability import reach_from
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import ANY_NETWORK, EXAMPLE_ADDRESS
+from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.util.bit_masks import masks_by_key, merge_masks, overlay, set_bits
 from ko_tui.util.regex import regex
 
@@ -232,7 +233,7 @@ def _effects_from_outside(
         family = 6 if ":" in address else 4
         client = Endpoint("address", ANY_NETWORK[family], ips=(EXAMPLE_ADDRESS[family],))
         changed = []
-        for protocol in USUAL_PROTOCOLS:
+        for protocol in IP_PROTOCOLS:
             for ports in split_ports(family, protocol, boundaries):
                 request = TraceRequest(client.ips[0], address, protocol, dst_port=ports.low)
                 outcomes = Outcomes(_trace(before, request, client), _trace(after, request, client))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from itertools import product
 
@@ -10,12 +10,12 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import counted
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.paths.reach.network_state import Change, NetworkState, Outcomes, Traffic
-from ko_tui.backend.paths.reach.port_ranges import USUAL_PROTOCOLS, PortRange, split_ports
+from ko_tui.backend.paths.reach.port_ranges import PortRange, split_ports
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.state_sets import StateSets
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import ANY_NETWORK, parse_networks
-from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, Protocol
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
 from ko_tui.ovn.sets.changes import changed_destinations
 from ko_tui.ovn.sets.evaluation import Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable
@@ -159,7 +159,7 @@ class Difference:
         """Yield the ranges of ports within which no ending differs, each with the variables of its first."""
         space = self._space
         sets = (suspects, *(state.evaluation.endings.relation for state in (self._before, after)))
-        for protocol in self._protocols(after):
+        for protocol in PROTOCOLS:
             values = {
                 **to,
                 Variable.PROTOCOL: PROTOCOLS.index(protocol),
@@ -168,7 +168,3 @@ class Difference:
             edges = {edge for each in sets for edge in space.edges(space.given(each, values), Variable.PORT)}
             for ports in split_ports(self._family, protocol, edges):
                 yield ports, {**values, Variable.PORT: ports.low}
-
-    def _protocols(self, after: StateSets) -> Iterable[Protocol]:
-        """Leave out SCTP unless a rule or a Service names it."""
-        return PROTOCOLS if self._before.names_sctp or after.names_sctp else USUAL_PROTOCOLS

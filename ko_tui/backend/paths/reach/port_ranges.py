@@ -10,8 +10,6 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.packet import MAX_PORT, PORT_PROTOCOLS, Protocol
 
-USUAL_PROTOCOLS = (Protocol.TCP, Protocol.UDP, Protocol.ICMP)
-
 
 class PortRange(Struct, frozen=True, order=True):
     """The destination ports from ``low`` to ``high``, inclusive. Both are 0 for ICMP."""

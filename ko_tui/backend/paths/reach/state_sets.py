@@ -64,11 +64,6 @@ class StateSets:
         """The senders by their address on a physical network."""
         return masks_by_key(self._state.snat_address(sender, self._family) for sender in self._roster.senders)
 
-    @cached_property
-    def names_sctp(self) -> bool:
-        flows = self.sets.network.loaded_flows()
-        return any("sctp" in flow.match and (flow.is_rule or "backends" in flow.actions) for flow in flows)
-
     def shares_address(self, destination: Endpoint) -> bool:
         return self._owners.get(destination.ip(self._family), 0).bit_count() > 1
 
