@@ -5,8 +5,8 @@ from __future__ import annotations
 import csv
 import io
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, TypeVar
 
 from rich.cells import cell_len
 
@@ -28,6 +28,7 @@ HEADINGS: dict[str, str] = {
     "pod": N_("POD"),
 }
 
+T = TypeVar("T")
 _MIN_NAME_WIDTH = 9
 _MAX_NAME_WIDTH = 24
 _MIN_CELL_WIDTH = 4
@@ -64,8 +65,7 @@ def _grid_summary(result: ReachResult) -> Line:
     """Return how many Services have connections that fail by a fault, or else whether all are known."""
     faults = (ReachState.FAILS, ReachState.PARTLY)
     failing = sum(
-        any(state in faults for cell in column.cells(result.grouping).values() for state, _ in cell.states)
-        for column in result.columns
+        any(reach.state in faults for _, reach in column.results.by_state) for column in result.columns
     )
     if failing:
         text = tr(
@@ -160,17 +160,15 @@ def grid_lines(columns: Sequence[GridColumn], by: Grouping, width: int) -> list[
     """
     names = group_names(columns, by)
     titles = [column.target.title for column in columns]
+    cells = [column.cells(by) for column in columns]
     if len(names) <= len(columns):
-        first = _table_column(tr("SERVICE"), map(_label, titles))
-        others = [
-            _table_column(name, (cell_line(column.cells(by).get(name)) for column in columns))
-            for name in names
-        ]
+        first = _table_column(tr("SERVICE"), titles, _label)
+        others = [_table_column(name, [each.get(name) for each in cells], cell_line) for name in names]
     else:
-        first = _table_column(tr(HEADINGS[by]), map(_label, names))
+        first = _table_column(tr(HEADINGS[by]), names, _label)
         others = [
-            _table_column(column.target.title, (cell_line(column.cells(by).get(name)) for name in names))
-            for column in columns
+            _table_column(title, list(map(each.get, names)), cell_line)
+            for title, each in zip(titles, cells, strict=True)
         ]
     lines: list[Line] = []
     for table in _split_columns(first, others, width):
@@ -182,11 +180,14 @@ def _label(name: str, tone: Tone = "name") -> Line:
     return [(cut(visible(name), _MAX_NAME_WIDTH, middle=True), tone)]
 
 
-def _table_column(heading: str, cells: Iterable[Line]) -> list[Line]:
-    """Return a heading and its cells, padded to the same width and followed by a gap."""
-    lines = [_label(heading, "head"), *cells]
+def _table_column(heading: str, cells: Sequence[T], render: Callable[[T], Line]) -> list[Line]:
+    """Return a heading and its cells, padded to the same width and followed by a gap. Most cells are equal."""
+    distinct = list(set(cells))
+    lines = [_label(heading, "head"), *map(render, distinct)]
     width = max(cell_len(plain(line)) for line in lines) + len(_GAP)
-    return [[*line, (" " * (width - cell_len(plain(line))), "")] for line in lines]
+    filled: list[Line] = [[*line, (" " * (width - cell_len(plain(line))), "")] for line in lines]
+    line_of = dict(zip(distinct, filled[1:], strict=True))
+    return [filled[0], *map(line_of.__getitem__, cells)]
 
 
 def _split_columns(first: list[Line], others: Iterable[list[Line]], width: int) -> Iterator[list[list[Line]]]:

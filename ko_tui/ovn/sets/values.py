@@ -90,14 +90,18 @@ class Value:
         self._mask = (1 << width) - 1
         self._free = [number for number, layer in enumerate(layers) if isinstance(layer.source, Free)]
         self._indexes: dict[int, dict[int, list[int]]] = {}
+        self._matching: dict[Constants, PacketSet] = {}
 
     def among(self, constants: Constants) -> PacketSet:
         """Return the packets that have one of some values. The set says nothing about packets that were not read."""
-        parts = []
-        for layer, selectors in self.select(constants):
-            selected = self.space.union(selectors.values())
-            parts.append(selected if len(self.layers) == 1 else selected & layer.packets)
-        return self.space.union(parts)
+        key = tuple(constants)  # many rules have address sets with the same members
+        if key not in self._matching:
+            parts = []
+            for layer, selectors in self.select(constants):
+                selected = self.space.union(selectors.values())
+                parts.append(selected if len(self.layers) == 1 else selected & layer.packets)
+            self._matching[key] = self.space.union(parts)
+        return self._matching[key]
 
     def select(self, constants: Constants) -> Iterator[tuple[Layer, dict[int, PacketSet]]]:
         """Yield each layer that has some of the constants, with their selectors by their positions."""

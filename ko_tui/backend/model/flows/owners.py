@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 
 from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.flows.logical import cookie_of, flow_rows, stage_hint
 from ko_tui.backend.model.flows.services import services_by_address
@@ -90,7 +91,8 @@ def flow_objects(
 
     If cancelled, some may be missing. Raises ClusterError, also if the northbound table ``required`` cannot be read.
     """
-    northbound = NorthboundRows(cluster, required=required)
+    index = partial(NorthboundRows, cluster, required=required)
+    northbound = cluster.cache.get((NorthboundRows, required), index, max_age=THIS_QUESTION).value
 
     @cache
     def owner_of(hint: str, match: str, priority: int) -> ObjectRef | None:

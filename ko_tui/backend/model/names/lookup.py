@@ -404,7 +404,8 @@ def receiver(cluster: Cluster, destination: Endpoint, address: str) -> Endpoint:
 
 def _find_receiver(cluster: Cluster, destination: Endpoint, address: str) -> Endpoint | None:
     """Return the pod with an address. For a Service, one list of its namespace serves all endpoints."""
-    nics = pods_of(cluster, destination.namespace) if cluster.live and destination.kind == "service" else ()
+    is_listed = not cluster.live or _has_inventory(cluster)
+    nics = pods_of(cluster, destination.namespace) if destination.kind == "service" and not is_listed else ()
     running = (nic for nic in nics if address in nic.ips and not nic.why_untraceable)
     return next(running, None) or owner_of_address(cluster, address)
 
@@ -425,12 +426,35 @@ def node_with_address(cluster: Cluster, address: str) -> Endpoint | None:
 
 def owners_of_address(cluster: Cluster, address: str, namespace: str) -> list[Endpoint]:
     """Return all running pods that have ``address``, those in ``namespace`` first."""
-    pods = read_or((), cluster.objects, PODS, field_selector=f"status.podIP={address}")
-    nics = [nic for pod in pods for nic in nics_at_the_time(cluster, pod)]
+    nics = _nics_with_pod_ip(cluster, address)
     if not nics and ":" in address:
         nics = nics_by_port_binding(cluster, {address})
     nics.sort(key=lambda nic: nic.namespace != namespace)
     return [nic for nic in nics if address in nic.ips and not nic.why_untraceable]
+
+
+def _has_inventory(cluster: Cluster) -> bool:
+    """Return whether all pods were listed for this very command, or cannot change."""
+    return cluster.cache.peek("inventory") is not None and not (
+        cluster.live and cluster.options.is_long_lived
+    )
+
+
+def _nics_with_pod_ip(cluster: Cluster, address: str) -> list[Endpoint]:
+    """Return the NICs of the pods with a first address. A command that has listed all pods needs no request."""
+    inventory = cluster.cache.peek("inventory")
+    if inventory is None or not _has_inventory(cluster):
+        pods = read_or((), cluster.objects, PODS, field_selector=f"status.podIP={address}")
+        return [nic for pod in pods for nic in nics_at_the_time(cluster, pod)]
+
+    def by_pod_ip() -> dict[str, list[Endpoint]]:
+        owners: dict[str, list[Endpoint]] = {}
+        for nic in inventory.value.endpoints:
+            if nic.kind in ("pod", "vm") and nic.ips:
+                owners.setdefault(nic.ips[0], []).append(nic)
+        return owners
+
+    return list(cluster.cache.get("by pod IP", by_pod_ip, max_age=inventory.age).value.get(address, ()))
 
 
 def nics_by_port_binding(cluster: Cluster, addresses: Set[str]) -> list[Endpoint]:

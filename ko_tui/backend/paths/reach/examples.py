@@ -3,23 +3,28 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator
+from operator import attrgetter
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.network.gateways.pods import treats_alike
+from ko_tui.backend.paths.reach.likeness import Kinds
 from ko_tui.backend.paths.reach.named_senders import NamedSenders
+from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.results import Example, Part
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace.connection_check import ConnectionCheck
+from ko_tui.ovn.row_names import SECURITY_GROUP_PREFIX
 from ko_tui.ovn.sets.endings import Ending, Fate, Route
 from ko_tui.util.bit_masks import lowest_bit
 
 Endings = tuple[Ending, ...]
 """Those of one connection: one for each next hop that makes a difference."""
+_SECURITY_GROUPS = attrgetter("security_groups")
 _WORKS = (Ending(Fate.DELIVERED),)
 _ABOUT_MEMBERSHIP = frozenset({"no_node_policy", "not_in_group", "no_pod_policy"})
 """The keys of findings that read an address set which no flow names."""
@@ -43,9 +48,9 @@ class _Shared(NamedTuple):
 
 
 class Examples:
-    """The traced connections of one IP family. ``kinds`` are the masks of the senders that are alike."""
+    """The traced connections of one IP family."""
 
-    def __init__(self, roster: Roster, kinds: Sequence[int], named: NamedSenders) -> None:
+    def __init__(self, roster: Roster, kinds: Kinds, named: NamedSenders) -> None:
         self._roster = roster
         self._kinds = kinds
         self._named = named
@@ -114,13 +119,26 @@ class Examples:
             return bit
         if end.kind == "node" and check.traces_reply:  # its own routes decide whether its packets enter OVN
             return bit
-        alike = next(kind for kind in self._kinds if kind & bit)
-        if not check.steps or any(end.node in text for text in example.reach.texts):
-            alike &= roster.on_node[end.node]
-        is_anywhere = endings == _WORKS and example.reach.reached
-        if is_anywhere or all(ending.acl for ending in endings):
-            cause = example.reach.cause
-            return alike & self._same_side(end, [roster.on_switch.get(cause.name, 0)] if cause else [])
+        is_dropped = all(ending.acl and not ending.is_reply for ending in endings)
+        kinds = self._kinds.when_dropped if is_dropped else self._kinds.when_passed
+        return next(kind for kind in kinds if kind & bit) & self._in_same_place(
+            end, endings, example.reach, check
+        )
+
+    def _in_same_place(self, end: Endpoint, endings: Endings, reach: Reach, check: ConnectionCheck) -> int:
+        """Return the senders that share an end's node, switch and security groups, as far as those matter."""
+        roster = self._roster
+        if not check.steps and end is not reach.source:  # the source has found no next hop
+            return self._same_side(end, [roster.on_switch[reach.source.switch]])
+        alike = -1
+        if not check.steps or any(end.node in text for text in reach.texts):
+            alike = roster.on_node[end.node]
+        if any(ending.acl and SECURITY_GROUP_PREFIX in ending.acl.match for ending in endings):
+            alike &= roster.groups(_SECURITY_GROUPS)[end.security_groups]
+        if (endings == _WORKS and reach.reached) or all(ending.acl for ending in endings):
+            return alike & self._same_side(
+                end, [roster.on_switch.get(reach.cause.name, 0)] if reach.cause else []
+            )
         return alike & roster.on_switch[end.switch]
 
     def _same_side(self, end: Endpoint, masks: Iterable[int]) -> int:
@@ -142,7 +160,7 @@ def _is_unique(endings: Endings, check: ConnectionCheck) -> bool:
 
 def _nat_agrees(way: Way, check: ConnectionCheck, traced: Endpoint, source: Endpoint) -> bool:
     """Return whether the NAT gateways on the traced path treat another source's address in the same way."""
-    addresses = dict(zip(traced.ips, source.ips, strict=True))
+    addresses = {traced.ip(family): source.ip(family) for family in (4, 6)}
     return all(
         treats_alike(way.tracer.cluster, gateway, addresses.get(gateway.flow.source, gateway.flow.source))
         for gateway in check.gateways

@@ -45,7 +45,7 @@ class GridTarget(Struct, frozen=True):
     title: str
 
 
-class GridCell(Struct, frozen=True):
+class GridCell(Struct, frozen=True, cache_hash=True):
     """How many of ``count`` sources can connect, could not be traced, and have each of the ``states``.
 
     Of those that can connect, ``only_ovn`` do so through a node that was not checked.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Hashable, Sequence
 from contextlib import suppress
 from functools import cache, partial
+from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
@@ -19,25 +20,32 @@ from ko_tui.errors import ClusterError
 from ko_tui.util.bit_masks import masks_by_key
 
 
-def kinds_of(model: Model, endpoints: Sequence[Endpoint], unusual: Container[str]) -> list[int]:
-    """Return the masks of the endpoints that are alike. One with an ``unusual`` address is like no other."""
+class Kinds(NamedTuple):
+    """Masks of endpoints that are alike: for packets that an ACL drops, and for those that travel on."""
+
+    when_dropped: Sequence[int]
+    when_passed: Sequence[int]
+
+
+def kinds_of(model: Model, endpoints: Sequence[Endpoint], unusual: Container[str]) -> Kinds:
+    """Return which endpoints are alike. One with an ``unusual`` address is like no other."""
     conditions = _conditions(model, endpoints)
     settings = cache(partial(_node_settings, model))
-
-    def kind(endpoint: Endpoint) -> Hashable:
+    when_dropped = []
+    when_passed = []
+    for endpoint in endpoints:
         check_cancelled()
-        has_own_routes = endpoint.vlan or endpoint.attached or endpoint.kind == "attachment"
-        nics = (endpoint, *endpoint.attached) if has_own_routes else ()
-        return (
-            (endpoint.kind, endpoint.vpc, endpoint.security_groups),
-            tuple(address if address in unusual else ":" in address for address in endpoint.ips),
-            tuple((nic.switch, nic.gateway, nic.has_default_route) for nic in nics),
+        has_own_routes = endpoint.vlan or endpoint.kind in ("node", "attachment")
+        routes = has_own_routes and (
+            endpoint.kind,
+            endpoint.switch,
+            endpoint.has_default_route,
             settings(endpoint.node),
-            conditions.get(endpoint.key),
-            _outside_policies(model, endpoint),
         )
-
-    return list(masks_by_key(map(kind, endpoints)).values())
+        state = conditions.get(endpoint.key), *(address for address in endpoint.ips if address in unusual)
+        when_dropped.append((endpoint.vpc, routes, state))
+        when_passed.append((when_dropped[-1], settings(endpoint.node), _outside_policies(model, endpoint)))
+    return Kinds(list(masks_by_key(when_dropped).values()), list(masks_by_key(when_passed).values()))
 
 
 def _node_settings(model: Model, node: str) -> Hashable:

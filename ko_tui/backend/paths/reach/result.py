@@ -132,7 +132,7 @@ class NameSwap:
         self._replacements = {
             old: new
             for traced, other in pairs
-            for old, new in zip(_names(traced), _names(other), strict=False)
+            for old, new in zip(_names(traced), _names(other), strict=True)
         }
 
     def apply(self, value: Any) -> Any:
@@ -145,7 +145,15 @@ class NameSwap:
 
 
 def _names(endpoint: Endpoint) -> tuple[str, ...]:
-    return endpoint.lsp, endpoint.pod_key, endpoint.display_key, endpoint.key, endpoint.mac, *endpoint.ips
+    return (
+        endpoint.lsp,
+        endpoint.pod_key,
+        endpoint.display_key,
+        endpoint.key,
+        endpoint.mac,
+        endpoint.ip(4),
+        endpoint.ip(6),
+    )
 
 
 def for_sources(traced: Reach, sources: Iterable[Endpoint]) -> Iterator[Reach]:

@@ -171,7 +171,7 @@ class Survey:
     def _way(self, tracer: DestinationTracer, backend: str, traits: Hashable) -> Way:
         receiver = self._roster.receiver(backend)
         address, port = split_port(backend)
-        place = receiver.ips.index(address) if self._roster.bit(receiver) else address
+        place = "" if self._roster.bit(receiver) and receiver.ip(self._family) == address else address
         return Way(tracer, receiver, backend, (traits, port, place))
 
     def _traits(self, target: TargetPort, backends: Sequence[str]) -> Hashable:
@@ -190,7 +190,7 @@ class Survey:
         if stale or not is_served:
             return target
         vpcs = frozenset(self._roster.receiver(backend).vpc for backend in backends)
-        return protocol, port, vpcs, tuple(":" in address for address in destination.ips)
+        return protocol, port, vpcs
 
     def _through_proxy(
         self, examples: Examples, tracer: DestinationTracer, values: _Values, sources: int
@@ -232,8 +232,7 @@ class Survey:
             with step(N_("comparing ports")):
                 kinds = kinds_of(limited, self._roster.senders, self._unusual)
             if tracer.traces_arp and not self._only:
-                kinds = refine(
-                    self._roster.all, [*kinds, *self._roster.on_switch.values(), *self._named.by_arp_rules()]
-                )
+                named = (*self._roster.on_switch.values(), *self._named.by_arp_rules())
+                kinds = kinds._replace(when_passed=refine(self._roster.all, [*kinds.when_passed, *named]))
             self._examples = {model.budget: Examples(self._roster, kinds, self._named)}
         return self._examples[model.budget]
