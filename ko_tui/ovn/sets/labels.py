@@ -64,7 +64,7 @@ class Labels(Generic[T]):
 
     def of_sender(self, values: Mapping[Variable, int], sender: int) -> tuple[T, ...]:
         """Return the labels that one sender has in :meth:`senders`."""
-        given = self.space.given(self.relation, {**values, Variable.SENDER: sender})
+        given = self.space.given(self._given(values), {Variable.SENDER: sender})
         return next(iter(self._cached(given)), ())
 
     def senders(self, values: Mapping[Variable, int]) -> Mapping[tuple[T, ...], int]:
@@ -72,7 +72,10 @@ class Labels(Generic[T]):
 
         ``values`` has all variables before NEXT_HOP. If it lacks OUTSIDE, that is 0.
         """
-        return self._cached(self.space.given(self.relation, {Variable.OUTSIDE: 0, **values}))
+        return self._cached(self._given(values))
+
+    def _given(self, values: Mapping[Variable, int]) -> PacketSet:
+        return self.space.given(self.relation, {Variable.OUTSIDE: 0, **values})
 
     def _cached(self, given: PacketSet) -> Mapping[tuple[T, ...], int]:
         if given not in self._senders:

@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from itertools import groupby, takewhile
+from re import Match
+
+from msgspec.structs import replace
 
 from ko_tui.ovn.language import match, symbols
-from ko_tui.ovn.language.actions import Action, UnknownAction
+from ko_tui.ovn.language.actions import Action, Assign, UnknownAction
 from ko_tui.ovn.language.lexer import LanguageError
 from ko_tui.ovn.language.match_parser import parse
 from ko_tui.ovn.ovsdb.datapaths import datapath_groups
@@ -21,7 +24,9 @@ from ko_tui.ovn.simulate.matching import Scope
 from ko_tui.ovn.simulate.packet_state import locate_field
 from ko_tui.ovn.simulate.prerequisites import prerequisites
 from ko_tui.ovn.simulate.simulator import Simulator
+from ko_tui.util.regex import regex
 
+_SETS_ADDRESS = regex(r'(?:outport = "([^"\\]+)"|eth\.dst = ((?:[0-9a-f]{2}:){5}[0-9a-f]{2}))(; \w+;)')
 _ICMP_KEYS = {"tp_src": "icmp.type", "tp_dst": "icmp.code"}
 
 
@@ -127,6 +132,8 @@ class Network:
         """Return the actions of a flow; an UnknownAction if it cannot be read, or has template variables."""
         text = flow.match if "^" in flow.match else flow.actions
         program = self._programs.get(text)
+        if program is None and (address := _SETS_ADDRESS.fullmatch(text)):
+            program = self._programs[text] = self._with_address(flow, address)
         if program is None:
             actions = self._actions(text, flow.table)
             shape = tuple(map(shape_of, actions))
@@ -137,6 +144,16 @@ class Network:
             first = self._shapes[shape]
             program = self._programs[text] = Program(actions, first.shape, first.prerequisites)
         return program
+
+    def _with_address(self, flow: Flow, parts: Match[str]) -> Program:
+        """Return the actions of a flow for one port, without parsing them for each of thousands."""
+        port, mac, rest = parts.groups()
+        pattern = self.program(replace(flow, actions=f'outport = ""{rest}' if port else f"eth.dst = 0{rest}"))
+        first, *others = pattern.actions
+        if not isinstance(first, Assign):
+            return pattern
+        value = match.StringConstant(port) if port else match.Constant(int(mac.replace(":", ""), 16))
+        return replace(pattern, actions=[Assign(first.field, value), *others])
 
     def _actions(self, text: str, table: TableId) -> Sequence[Action]:
         try:
