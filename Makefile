@@ -110,9 +110,10 @@ lab: $(STAMP)
 	@$(BIN)/python -m tests.support.lab up $(if $(KERNEL),--kernel) $(ARGS)
 
 ## make differential N=10000: compare the simulator with ovn-trace; REAL=1: compare verdicts with real packets
+## (SETS=1: the same for members of the sets of connections; OVN=25.03 or 26.09: with that release)
 differential: $(STAMP)
 	@./tests/install-packages
-	@$(BIN)/python -m tests.lab.differential $(if $(REAL),--real) $(or $(N),1000) $(SEED)
+	@$(if $(OVN),./tests/with-ovn $(OVN)) $(BIN)/python -m tests.lab.differential $(if $(SETS),--sets) $(if $(REAL),--real) $(or $(N),1000) $(SEED)
 
 ## make faults ARGS=NAME: inject faults in the lab, and check that ko-tui follow finds their place and cause
 ## (KERNEL=1: those of the kernel datapath, about a minute each; ARGS=--record updates what make test replays)

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 SCHEMAS = Path("/usr/share/ovn")
@@ -45,9 +46,9 @@ class ScratchOvn:
         return self
 
     def __exit__(self, *_: object) -> None:
-        pidfile = self.directory / "nbctl.pid"
-        if pidfile.exists():
-            os.kill(int(pidfile.read_text()), signal.SIGTERM)
+        for name in ("nbctl.pid", "trace.pid"):
+            with suppress(FileNotFoundError, ProcessLookupError):
+                os.kill(int((self.directory / name).read_text()), signal.SIGTERM)
         for server in reversed(self._servers):
             server.terminate()
         for server in self._servers:
@@ -98,6 +99,14 @@ class ScratchOvn:
         bounds = ["prlimit", f"--as={TRACE_BYTES}", f"--cpu={seconds}"]
         command = [*bounds, "ovn-trace", f"--db={self.remote('sb')}", *arguments]
         return subprocess.run(command, capture_output=True, text=True)
+
+    def start_trace_daemon(self, options: Sequence[str]) -> Path:
+        """Start an ovn-trace that reads the database once, and return its control socket."""
+        socket = self.directory / "trace.ctl"
+        files = [f"--pidfile={self.directory}/trace.pid", f"--unixctl={socket}"]
+        bounds = ["prlimit", f"--as={TRACE_BYTES}"]
+        self._once([*bounds, "ovn-trace", f"--db={self.remote('sb')}", "--detach", *files, *options])
+        return socket
 
     def _start(self, command: Sequence[str]) -> None:
         log = (self.directory / "log").open("ab")

@@ -74,15 +74,19 @@ class RandomPods:
         for make in (self._services, self._nat, self._single_rules, self._similar_services):
             make()
 
+    def build(self, ovn: ScratchOvn) -> None:
+        """Write the rows, and bind the ports."""
+        assert ovn.nbctl("--wait=sb", *_joined(self._commands)) is not None
+        assert ovn.sbctl(*_joined(self._chassis_commands())) is not None
+        bindings = [(pod.port, pod.node) for pod in self.pods[:-1]]  # the last one stays unbound
+        bindings += [*((f"node-{node}", node) for node in NODES), (f"cr-{ROUTER}-ext", NODES[0])]
+        assert ovn.sbctl(*_joined(("lsp-bind", *binding) for binding in bindings)) is not None
+        ovn.settle()
+
     def save(self, path: Path) -> None:
         """Let ovn-northd write the flows, and save the cluster."""
         with ScratchOvn() as ovn:
-            assert ovn.nbctl("--wait=sb", *_joined(self._commands)) is not None
-            assert ovn.sbctl(*_joined(self._chassis_commands())) is not None
-            bindings = [(pod.port, pod.node) for pod in self.pods[:-1]]  # the last one stays unbound
-            bindings += [*((f"node-{node}", node) for node in NODES), (f"cr-{ROUTER}-ext", NODES[0])]
-            assert ovn.sbctl(*_joined(("lsp-bind", *binding) for binding in bindings)) is not None
-            ovn.settle()
+            self.build(ovn)
             backup = ["ovsdb-client", "backup", ovn.remote("nb")]
             databases = {"sb": ovn.southbound(), "nb": subprocess.check_output(backup)}
         with write_archive(path) as archive:

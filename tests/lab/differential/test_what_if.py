@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from random import Random
 
@@ -11,10 +12,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.paths.reach.comparison import comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState, Traffic
-from ko_tui.backend.paths.reach.port_partition import COMPARED_PROTOCOLS, PORT_FIELD, port_boundaries
-from ko_tui.ovn.language.match import comparisons
-from ko_tui.ovn.language.match_parser import parse_or_none
-from ko_tui.ovn.packet import TRANSPORTS, Protocol
+from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol
 from tests.support.saved import open_model
 
 pytestmark = pytest.mark.skipif(
@@ -52,10 +50,8 @@ def check(command: tuple[str, ...], ends: int, seed: int) -> int:
                     (source.key, end.key, ports, effect.before, effect.after) for ports in effect.traffic
                 }
     texts = {row["match"] for each in (unchanged, changed) for row in each["sb"].table("Logical_Flow").rows()}
-    trees = (tree for text in texts if PORT_FIELD.search(text) and (tree := parse_or_none(text)) is not None)
-    terms = (term for tree in trees for term in comparisons(tree))
-    of_ports = (term for term in terms if term.field.name.partition(".")[0] in TRANSPORTS)
-    ports = sorted({1, *(edge for term in of_ports for edge in port_boundaries(term))} - {0, 65536})
+    named = (int(port) for text in texts if "p.dst" in text for port in re.findall(r"= (\d+)\b(?![.:])", text))
+    ports = sorted({port + step for port in named for step in (-1, 0, 1)} & {*range(1, 65536)})
     count = 0
     services = [end for end in inventory.endpoints if end.kind == "service" and end.ips]
     for source in chosen:
@@ -63,7 +59,7 @@ def check(command: tuple[str, ...], ends: int, seed: int) -> int:
             for family in (4, 6):
                 if end is source or not source.ip(family) or not end.ip(family):
                     continue
-                for protocol in COMPARED_PROTOCOLS:
+                for protocol in IP_PROTOCOLS:
                     numbers = {80, random.choice(ports)} if protocol is not Protocol.ICMP else {0}
                     for port in numbers if end.kind != "service" else _served(end, protocol):
                         service = Traffic(family, protocol, port)

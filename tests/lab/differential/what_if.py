@@ -27,9 +27,9 @@ from ko_tui.backend.commands.what_if.trial import kube_ovn_release
 from ko_tui.backend.commands.what_if.writers import WRITERS
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
-from ko_tui.backend.paths.reach.changed_flows import changes_between
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from tests.support.lab import sockets
 from tests.support.lab.cluster import Lab
@@ -110,6 +110,12 @@ def settled(lab: Lab, probes: Sequence[Probe], expected: dict[Probe, bool]) -> d
             break
         found |= connected(lab, odd, SECONDS * 2**attempt)
     return found
+
+
+def _flows(southbound: Database) -> set[tuple[object, ...]]:
+    """Return the logical flows without their UUIDs and datapaths."""
+    columns = ("pipeline", "table_id", "priority", "match", "actions")
+    return {tuple(map(row.get, columns)) for row in southbound.table("Logical_Flow").rows(columns)}
 
 
 class Changes:
@@ -359,7 +365,7 @@ class Judge:
         assert self.state is not None
         place = self.cluster.central_place(self.cluster.leader("sb"))
         contents = loads(place.run(*backup_argv("sb")).stdout.encode(), "sb")
-        return len(changes_between(contents, self.state.simulator.southbound.database).flows)
+        return len(_flows(contents) ^ _flows(self.state.simulator.southbound.database))
 
     def _predict(self, change: Change) -> NetworkComparison:
         """Do as ``try_change`` does, but keep the last state: it is the next one's to begin with."""

@@ -1,6 +1,6 @@
-"""The comparison by blocks against one of every pair, protocol and port, on random clusters and changes.
+"""The comparison of sets against one of every pair, protocol and port, on random clusters and changes.
 
-``python -m tests.lab.differential.test_pair_blocks [CLUSTERS] [SEED]`` runs more of them.
+``python -m tests.lab.differential.test_comparison [CLUSTERS] [SEED]`` runs more of them.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState, Traffic
-from ko_tui.backend.paths.reach.outside_addresses import outside_client
+from ko_tui.ovn.addresses import ANY_NETWORK, EXAMPLE_ADDRESS
 from ko_tui.ovn.packet import Protocol
 from tests.support.saved import open_model
 
@@ -27,6 +27,7 @@ pytestmark = pytest.mark.skipif(
     not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
 )
 SUBNETS = {"ovn-default": "10.16", "dhcp-net": "10.17"}
+OUTSIDE = Endpoint("address", ANY_NETWORK[4], ips=(EXAMPLE_ADDRESS[4],))
 TRAFFIC = (
     Traffic(4, Protocol.ICMP),
     *(Traffic(4, Protocol.TCP, port) for port in (79, 80, 81, 8080)),
@@ -177,15 +178,15 @@ class RandomCluster:
         ]
 
 
-def check(seed: int, size: int, changes: int) -> tuple[int, int, int]:
-    """Compare changes of one cluster both ways. Return the numbers of connections: all, changed, and simulated."""
+def check(seed: int, size: int, changes: int) -> tuple[int, int]:
+    """Compare changes of one cluster both ways. Return the numbers of connections: all, and changed."""
     totals = []
     with closing(open_model()) as session, OvnCopy(session) as copy:
         model = session.inventory()
         cluster = RandomCluster(Random(seed), comparable_endpoints(model.endpoints), size)
         inventory = replace(model, endpoints=(*cluster.nodes, *cluster.pods, *cluster.services))
         sources = [*cluster.nodes, *cluster.pods]
-        destinations = [*inventory.endpoints, outside_client(4)]
+        destinations = [*inventory.endpoints, OUTSIDE]
         connections = list(_connections(sources, destinations))
         _run(copy, list(cluster.rows()))
         databases = copy.databases()
@@ -194,7 +195,7 @@ def check(seed: int, size: int, changes: int) -> tuple[int, int, int]:
             before = NetworkState(session, inventory, databases)
             _run(copy, commands := cluster.change())
             databases = copy.databases()
-            with closing(before), closing(NetworkState(session, inventory, databases, base=before)) as after:
+            with closing(before), closing(NetworkState(session, inventory, databases)) as after:
                 comparison = compare(before, after, sources)
                 old = old or [before.outcome(*connection).text for connection in connections]
                 new = [after.outcome(*connection).text for connection in connections]
@@ -206,10 +207,10 @@ def check(seed: int, size: int, changes: int) -> tuple[int, int, int]:
                 if outcomes[0] != outcomes[1]
             }
             assert _reported(comparison, destinations) == expected, (seed, commands)
-            totals.append((len(connections), len(expected), comparison.compared))
+            totals.append((len(connections), len(expected)))
             old = new
-    count, changed, simulated = map(sum, zip(*totals, strict=True))
-    return count, changed, simulated
+    count, changed = map(sum, zip(*totals, strict=True))
+    return count, changed
 
 
 def _run(copy: OvnCopy, commands: Commands) -> None:
@@ -247,15 +248,15 @@ def _reported(comparison: NetworkComparison, destinations: Sequence[Endpoint]) -
     ("seed", "size", "changes"),
     [(1, 5, 1), *(pytest.param(seed, 10, 3, marks=pytest.mark.slow) for seed in (2, 3, 4))],
 )
-def test_blocks_give_the_result_of_all_pairs(seed: int, size: int, changes: int) -> None:
-    count, changed, simulated = check(seed, size, changes)
-    assert changed and simulated < count
+def test_sets_give_the_result_of_all_pairs(seed: int, size: int, changes: int) -> None:
+    _, changed = check(seed, size, changes)
+    assert changed
 
 
 if __name__ == "__main__":
     clusters, first_seed = (int(word) for word in (*sys.argv[1:], *("20", "1")[len(sys.argv) - 1 :]))
     for number in range(first_seed, first_seed + clusters):
         print(
-            "seed {}: {} connections, {} changed, {} simulated".format(number, *check(number, 10, 4)),
+            "seed {}: {} connections, {} changed".format(number, *check(number, 10, 4)),
             flush=True,
         )
