@@ -68,9 +68,7 @@ def changed_destinations(old: Network, new: Network) -> set[IPv4Network | IPv6Ne
     """Return the destination prefixes in the rules that differ, and in their address sets."""
     texts = set[str]()
     for network, other in ((old, new), (new, old)):
-        rules = {
-            flow.match for flow in changed_flows(network, other, [*network.levels_by_table]) if flow.is_rule
-        }
+        rules = {flow.match for flow in changed_flows(network, other, [*network.levels_by_table])}
         terms = (each for text in rules for term in network.terms(text) for each in comparisons(term))
         for value in (
             value for term in terms if term.field.name == f"ip{old.family}.dst" for value in term.values

@@ -19,6 +19,7 @@ from ko_tui.ovn.sets.pipelines import Pipelines, Visit
 from ko_tui.ovn.sets.space import PacketSet
 from ko_tui.ovn.sets.stacks import Stacks
 from ko_tui.ovn.sets.traffic import Backends, Traffic
+from ko_tui.util.garbage import gc_paused
 
 
 class Extent(Enum):
@@ -81,6 +82,7 @@ class Evaluation(Struct, frozen=True):
                     visit.packets & self.endings.space.union(map(matcher.flow, by_table[visit.table])),
                 )
 
+    @gc_paused()  # it makes many objects, and no cycles
     def extended(
         self,
         network: Network,

@@ -87,7 +87,7 @@ class Network:
         for owner, tables in self.index.flows_by_owner.items():
             uuids = tables.get(key)
             if uuids and table.is_router in self._kinds(owner):
-                stage = self._stage(uuids[0])
+                stage = next(filter(None, map(self._stage, uuids)), "")
                 yield from (self._flow(uuid, table, stage, owner) for uuid in uuids)
 
     def acls(self) -> Iterator[Flow]:

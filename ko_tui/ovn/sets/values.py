@@ -25,6 +25,7 @@ class Cases:
 
     def __init__(self, pairs: Iterable[tuple[int, PacketSet]]) -> None:
         self.pairs = list(pairs)
+        self.unions: dict[tuple[int, int, int, Constants], PacketSet] = {}  # a cache
         self._indexes: dict[tuple[int, int], dict[int, list[PacketSet]]] = {}
 
     def index(self, offset: int, mask: int) -> dict[int, list[PacketSet]]:
@@ -96,19 +97,35 @@ class Value:
         """Return the packets that have one of some values. The set says nothing about packets that were not read."""
         key = tuple(constants)  # many rules have address sets with the same members
         if key not in self._matching:
-            parts = []
-            for layer, selectors in self.select(constants):
-                selected = self.space.union(selectors.values())
-                parts.append(selected if len(self.layers) == 1 else selected & layer.packets)
-            self._matching[key] = self.space.union(parts)
+            parts = self._selected(key)
+            is_whole = len(self.layers) == 1
+            self._matching[key] = self.space.union(
+                part if is_whole else part & layer.packets for layer, part in parts
+            )
         return self._matching[key]
+
+    def _selected(self, constants: Constants) -> Iterator[tuple[Layer, PacketSet]]:
+        if len(constants) == 1 or len(self.layers) > _FEW_LAYERS:
+            yield from ((layer, self.space.union(found.values())) for layer, found in self.select(constants))
+            return
+        for layer in self.layers:  # the same address sets are matched in several tables
+            known = layer.source.unions if isinstance(layer.source, Cases) else {}
+            key = self.shift, self.width, layer.offset, constants
+            if key not in known:
+                selectors = (layer.selector(self.space, *constant) for constant in self._own_bits(constants))
+                known[key] = self.space.union(selector for selector in selectors if selector is not None)
+            yield layer, known[key]
+
+    def _own_bits(self, constants: Constants) -> Constants:
+        return [
+            ((value & mask) >> self.shift & self._mask, mask >> self.shift & self._mask)
+            for value, mask in constants
+        ]
 
     def select(self, constants: Constants) -> Iterator[tuple[Layer, dict[int, PacketSet]]]:
         """Yield each layer that has some of the constants, with their selectors by their positions."""
         found = defaultdict[int, dict[int, PacketSet]](dict)
-        for position, (whole_value, whole_mask) in enumerate(constants):
-            mask = whole_mask >> self.shift & self._mask
-            value = whole_value >> self.shift & mask
+        for position, (value, mask) in enumerate(self._own_bits(constants)):
             for number in self._candidates(value, mask):
                 selector = self.layers[number].selector(self.space, value, mask)
                 if selector is not None:

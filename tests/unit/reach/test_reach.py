@@ -13,7 +13,7 @@ from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.paths.reach import reachability as tracing
 from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.reach.result import Reach, as_seen_from
+from ko_tui.backend.paths.reach.result import Reach, renamed
 from ko_tui.backend.paths.trace import gateway
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -177,7 +177,7 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     other = Endpoint("pod", "b", "ns", ips=("10.0.0.10",), lsp="b.ns")
     why = tr("Port {port} may not send from {address}.", port="a.ns", address="10.0.0.1")
     known = Reach.blocked(one, "port_security", why, ObjectRef("Pod", "a", namespace="ns"))
-    seen = as_seen_from(known, other)
+    seen = renamed(known, other)
     assert seen.why == "Port b.ns may not send from 10.0.0.10."
     assert seen.cause is not None and seen.cause.path == "ns/b"
 

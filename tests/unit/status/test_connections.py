@@ -136,15 +136,13 @@ def test_an_egress_policy_does_not_mark_the_destinations() -> None:
     assert "connection.blocked" not in [finding.key for finding in result.findings]
 
 
-def test_an_unchanged_cluster_is_traced_once_and_a_large_one_on_request() -> None:
+def test_an_unchanged_cluster_is_traced_once_whatever_its_size() -> None:
     session = changed_model()
     large = Health(0.0, plane=ControlPlane(logical_flows=10**6))
-    skipped = traced.current_traces(session, large).connections
-    assert skipped.not_checked and not (skipped.checks or skipped.is_error)
-    first = traced.current_traces(session, large, any_size=True).connections
+    first = traced.current_traces(session, large).connections
     assert first.check("dns").cut_off == ["default/web-0"]
     session.cache.put(traced._KEY, replace(session.cache.peek(traced._KEY).value, pause_until=0))  # type: ignore[union-attr]
-    assert traced.current_traces(session, large, any_size=True).connections is first
+    assert traced.current_traces(session, large).connections is first
 
 
 def test_why_traces_to_the_gateway() -> None:

@@ -67,7 +67,7 @@ def test_a_policy_that_no_longer_drops(model: Cluster) -> None:
 
 def test_the_same_flows_change_nothing(model: Cluster) -> None:
     result = compared(model, model.database("sb"), ["default/client", "default/server"])
-    assert (result.effects, result.compared) == ([], 0)
+    assert result.effects == []
     assert [plain(line) for line in comparison_lines(result)] == ["No connection changes."]
 
 

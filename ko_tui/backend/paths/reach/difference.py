@@ -9,6 +9,7 @@ from itertools import product
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import counted
 from ko_tui.backend.model.names.lookup import service_ports
+from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.paths.reach.network_state import Change, NetworkState, Outcomes, Traffic
 from ko_tui.backend.paths.reach.port_ranges import PortRange, split_ports
 from ko_tui.backend.paths.reach.roster import Roster
@@ -75,11 +76,9 @@ class Difference:
     def _suspects(self, after: StateSets, affected: PacketSet) -> PacketSet:
         """Return the connections that end differently for some backend or next hop, or that may."""
         before = self._before
-        to_services = self._to_services & self._question
         differences = [
             before.passing(affected).relation ^ after.passing(affected).relation,
-            before.passing(to_services, Extent.HAIRPINS).relation
-            ^ after.passing(to_services, Extent.HAIRPINS).relation,
+            self._hairpin_suspects(after),
             before.evaluation.backends.relation ^ after.evaluation.backends.relation,
             before.unknown | after.unknown,
         ]
@@ -88,6 +87,17 @@ class Difference:
             differences.append(translated & self._sets.to_outside)
         choices = (Variable.BACKEND, Variable.NEXT_HOP, Variable.LABEL)
         return self._question & self._space.union(self._space.without(each, *choices) for each in differences)
+
+    def _hairpin_suspects(self, after: StateSets) -> PacketSet:
+        """Return the hairpins that end differently, for the Services that have such a sender as a backend."""
+        hairpins = self._to_services & self._question
+        old, new = (state.passing(hairpins, Extent.HAIRPINS).relation for state in (self._before, after))
+        senders = self._roster.members(self._space.mask(self._space.project(old ^ new, Variable.SENDER)))
+        addresses = {sender.ip(self._family) for sender in senders}
+        balanced = self._before.evaluation.backends.where(
+            lambda pool: not addresses.isdisjoint(map(host_of, pool))
+        )
+        return (old ^ new) & balanced.packets
 
     def _inside(self, after: StateSets, suspects: PacketSet) -> Changes:
         """Compare one pod for all whose connections have the same endings."""

@@ -115,7 +115,7 @@ class Examples:
         """Return the senders that can take the place of one end of a traced connection; 0 if it is not one."""
         roster = self._roster
         bit = roster.bit(end)
-        if not bit or _is_unique(endings, check) or end.nic_to(example.destination.ips) is not end:
+        if not bit or _is_unique(endings, check):
             return bit
         if end.kind == "node" and check.traces_reply:  # its own routes decide whether its packets enter OVN
             return bit

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from ko_tui.ovn.sets.endings import Ending
 
 MIN_SOURCES_TO_GROUP = 30
-MIN_PAIRS_TO_GROUP = 1000  # of fewer sources and many destinations
+MIN_PAIRS_TO_GROUP = 200  # of fewer sources and many destinations
 
 OnProgress = Callable[[int, int], None]
 """Gets the number of finished items, and their total."""
@@ -256,12 +256,16 @@ class Reachability:
     def _trace_all(
         self, tracer: DestinationTracer, sources: int, only: EndingFilter | None, on_progress: OnProgress
     ) -> Results:
+        """A pod that sends by another of its NICs gets the result of that NIC, if that is a source too."""
+        rerouted = self.roster.rerouted(tracer.target.destination)
+        copied = {pod: nic for pod, nic in rerouted.items() if pod & sources and nic & sources}
         count = sources.bit_count()
+        sources -= sum(copied)
         on_progress(0, count)
         pools: list[tuple[int, Sequence[Leg]]] = []
         examples: list[Example] = []
         try:
-            for family, alike in self._by_family(tracer, sources):
+            for family, alike in self._by_family(tracer, sources & ~sum(rerouted)):
                 pools += (
                     self._survey(family, only).pools(tracer, alike)
                     if family
@@ -276,7 +280,9 @@ class Reachability:
         except RequestCancelledError:
             if only or not (self._cancel and self._cancel.cancelled):
                 raise
-        return Results(self.roster, tracer.target.destination, pools).with_examples(examples)
+        return (
+            Results(self.roster, tracer.target.destination, pools).with_examples(examples).with_copies(copied)
+        )
 
     def _by_family(self, tracer: DestinationTracer, sources: int) -> Iterator[tuple[int, int]]:
         """Yield the sources that are not traced one by one, by the IP family that they use; 0 if they have none."""
@@ -290,8 +296,8 @@ class Reachability:
             if alike := sources & self.roster.with_family[family]:
                 sources ^= alike
                 yield family, alike
-        if not tracer.request.family and (unsent := sources & ~self.roster.with_nics):
-            yield 0, unsent
+        if not tracer.request.family and sources:
+            yield 0, sources
 
     def _survey(self, family: int, only: EndingFilter | None) -> Survey:
         from ko_tui.backend.paths.reach.survey import Survey  # loads the engine

@@ -93,6 +93,18 @@ class Results(Struct, frozen=True, dict=True):
     def with_results(self, results: Iterable[Reach]) -> Results:
         return self.with_examples(Example(reach, self.destination) for reach in results)
 
+    def with_copies(self, originals: Mapping[int, int]) -> Results:
+        """Return the results with further sources. The bit of each is mapped to that of one with the same result."""
+        copies = []
+        for copy, original in originals.items():
+            results = self.only(original)
+            is_egress = any(example.is_egress for mask, example in results.parts() if mask)
+            source = self.roster.senders[lowest_bit(copy)]
+            copies += (
+                Example(replace(reach, source=source), self.destination, None, is_egress) for reach in results
+            )
+        return self.with_examples(copies)
+
     def parts(self) -> Iterator[Part]:
         """Yield the connections that do not simply work."""
         for sources, legs in self.pools:

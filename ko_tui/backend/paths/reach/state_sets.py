@@ -124,6 +124,7 @@ class StateSets:
         if not own:
             return _with_fates(classes, Fate.FORWARDED)
         hairpins = self.sets.evaluate(self.sets.space.none, Extent.HAIRPINS).endings.senders(values)
+        hairpins = {endings: mask for endings, mask in hairpins.items() if mask & own}
         return _with_fates(classes, Fate.DELIVERED) & ~own | _with_fates(hairpins, Fate.DELIVERED) & own
 
 

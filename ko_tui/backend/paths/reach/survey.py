@@ -28,10 +28,11 @@ from ko_tui.ovn.sets.endings import Ending, Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.labels import Labels
 from ko_tui.ovn.sets.space import PacketSet, Variable
-from ko_tui.util.bit_masks import masks_by_key, refine
+from ko_tui.util.bit_masks import lowest_bit, masks_by_key, refine
 
 _Values = Mapping[Variable, int]
 _UNKNOWN = (Ending(Fate.UNKNOWN),)
+_FEW_HAIRPINS = 10
 _MAX_SINGLE = 3  # destinations that were not expected, after which all are evaluated together
 
 
@@ -63,7 +64,7 @@ class Survey:
         self._evaluations: dict[Extent, tuple[Evaluation, Labels[Ending]]] = {}
         self._extent = Extent.REQUESTS if only else Extent.REPLIES
         self._unexpected = 0
-        self._rerouted: Mapping[int, int] = {}  # for the current destination
+        self._hairpins = 0
         with self._space.bounded():
             self._wanted = self._connections(expected)
             self._sending = self._space.mask(self._space.project(self._sets.stacks.every, Variable.SENDER))
@@ -71,7 +72,6 @@ class Survey:
     def pools(self, tracer: DestinationTracer, sources: int) -> Iterator[tuple[int, Sequence[Leg]]]:
         """Yield masks of sources, each with its legs: one for each backend if a load balancer takes its packets."""
         destination, protocol, port = tracer.target
-        self._rerouted = self._roster.rerouted(destination)
         values = self._values(destination.ip(self._family), protocol, port)
         examples = self._current_examples(tracer)
         if destination.kind == "service" and service_proxy(self._cluster):
@@ -134,22 +134,14 @@ class Survey:
     def _balanced(self, values: _Values) -> dict[Sequence[str], int]:
         with self._space.bounded():
             senders = self._evaluation(self._extent)[0].backends.senders({**values, Variable.BACKEND: 0})
-        return {pools[0]: self._as_sent(mask) for pools, mask in senders.items() if len(pools) == 1}
-
-    def _as_sent(self, mask: int) -> int:
-        """Return a mask in which each pod has the bit of the NIC that it sends by."""
-        for pod, nic in self._rerouted.items():
-            mask = mask | pod if mask & nic else mask & ~pod
-        return mask
+        return {pools[0]: mask for pools, mask in senders.items() if len(pools) == 1}
 
     def _classes(self, extent: Extent, values: _Values, sources: int) -> list[tuple[Endings, int]]:
         with self._space.bounded():
             senders = self._evaluation(extent)[1].senders(values)
-        if self._rerouted:
-            senders = {endings: self._as_sent(mask) for endings, mask in senders.items()}
         others = (self._roster.all | self._sending) & ~sources
         classes = [(endings, mask & sources if mask & others else mask) for endings, mask in senders.items()]
-        return [*classes, (_UNKNOWN, 0 if self._only else sources & ~self._as_sent(self._sending))]
+        return [*classes, (_UNKNOWN, 0 if self._only else sources & ~self._sending)]
 
     def _leg(self, examples: Examples, way: Way, values: _Values, sources: int) -> Leg:
         own = sources & self._own_bits(way)
@@ -157,12 +149,18 @@ class Survey:
             examples.parts(way, self._classes(self._extent, values, sources ^ own)) if sources != own else []
         )
         if own:
-            with self._space.bounded():
-                endings = self._evaluation(Extent.HAIRPINS)[1].of_sender(values, own.bit_length() - 1)
-            traits = ("hairpin", way.traits) if endings == (Ending(Fate.DELIVERED),) else way.tracer.target
-            is_single = way.backend and own.bit_count() == 1
-            parts += examples.parts(way._replace(traits=traits), [((is_single and endings) or _UNKNOWN, own)])
+            endings = self._hairpin(values, own)
+            traits = way.traits if endings == (Ending(Fate.DELIVERED),) else way.tracer.target
+            parts += examples.parts(way._replace(traits=("hairpin", traits)), [(endings, own)])
         return Leg(way.receiver, way.backend, parts)
+
+    def _hairpin(self, values: _Values, sender: int) -> Endings:
+        """Return the endings of a backend's connection to itself. The first few are quicker to simulate."""
+        self._hairpins += 1
+        if self._hairpins <= _FEW_HAIRPINS or sender.bit_count() > 1:
+            return _UNKNOWN
+        with self._space.bounded():
+            return self._evaluation(Extent.HAIRPINS)[1].of_sender(values, lowest_bit(sender)) or _UNKNOWN
 
     def _own_bits(self, way: Way) -> int:
         """Return the senders that have the address of a backend."""
@@ -178,7 +176,7 @@ class Survey:
         """Return a value that is equal for destinations whose diagnoses differ only in their names."""
         destination, protocol, port = target
         if self._roster.bit(destination):
-            return protocol, port, destination.cidr if self._rerouted else ""
+            return protocol, port
         if destination.kind != "service" or not backends or destination.name.startswith(SWITCH_LB_RULE):
             return target
         is_served = any(
