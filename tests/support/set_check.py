@@ -75,6 +75,8 @@ def seen_in(trace: Trace, simulation: Simulation) -> Seen:
     end = next(number for number, stage in enumerate(stages) if stage is outcome.stage)
     is_reply = any(ANSWERS.intersection(stage.actions) for stage in stages[:end])
     last = simulation.steps[end]
+    if any("put_dhcp" in action for action in trace.actions):  # the sets do not follow the offer
+        return Seen(Fate.ANSWERED)
     if outcome.port:
         apply_late_source(headers := dict(last.state))
         return Seen(Fate.FORWARDED, is_reply, last.datapath.ports[headers["outport"]].name, headers)

@@ -27,9 +27,8 @@ _CONTINUING = frozenset({"output", "select", "commit_lb_aff", *RECIRCULATING})
 _FINAL = {
     **dict.fromkeys(("drop", "reject", "tcp_reset", "sctp_abort", "icmp4", "icmp6"), Fate.DROPPED),
     **dict.fromkeys(("arp", "nd_ns"), Fate.UNRESOLVED),
-    **dict.fromkeys(
-        ("put_dhcp_opts", "put_dhcpv6_opts", "handle_svc_check", "handle_bfd_msg"), Fate.ANSWERED
-    ),
+    **dict.fromkeys(("put_dhcp_opts", "put_dhcpv6_opts", "handle_dhcpv6_reply"), Fate.ANSWERED),
+    **dict.fromkeys(("handle_svc_check", "handle_bfd_msg"), Fate.ANSWERED),
 }
 
 

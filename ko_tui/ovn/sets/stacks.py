@@ -138,7 +138,19 @@ class Stacks:
         self.first.write(IP_DST[self._family], to_outside, outside)
         self.first.write(IP_SRC[self._family], from_outside, outside)
         destinations = space.among(Variable.DESTINATION, listed) | (to_outside - from_outside)
-        return space.among(Variable.SENDER, senders) & destinations
+        return (space.among(Variable.SENDER, senders) & destinations) - self._to_entrances(senders)
+
+    def _to_entrances(self, senders: dict[int, Sender]) -> PacketSet:
+        """Return the connections from outside to the host that would forward them. They do not enter OVN."""
+        space = self._space
+        own = {sender.port: sender.addresses for sender in senders.values() if not sender.is_outside}
+        return space.union(
+            self.first.having(
+                IP_DST[self._family], space.equal(Variable.SENDER, n), *map(address_number, own[sender.port])
+            )
+            for n, sender in senders.items()
+            if sender.is_outside and sender.port in own
+        )
 
     def _address(self, fields: Fields, links: Value) -> PacketSet:
         """Write the MAC address of the next hop, and return the packets that have none."""
