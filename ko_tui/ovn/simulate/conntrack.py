@@ -117,7 +117,8 @@ class Tracker(Struct):
         if connection is None and state["ct_state"] & Ct.NEW:
             translated = to or key
             connection = Connection(key, translated.reversed())
-            connections[key] = connections[connection.reply] = connection
+            connections[key] = connection
+            connections.setdefault(connection.reply, connection)  # a second commit after NAT does not undo that
             if to is not None:
                 _translate(state, key, to)
         return connection
