@@ -33,7 +33,7 @@ from ko_tui.ovn.sets.values import Constants, UnsupportedError, exactly, source_
 from ko_tui.ovn.simulate.network import Prefixes, allowed_addresses, known_neighbours, load_balancers
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, AllowedAddresses
 
-_NO_EFFECT = frozenset({"log", "sample", "mirror", "put_fdb", "mac_cache_use", "commit_ecmp_nh"})
+_NO_EFFECT = frozenset({"log", "sample", "mirror", "put_fdb", "mac_cache_use", "commit_ecmp_nh", "set_meter", "set_queue"})
 _NOT_FOUND = frozenset(  # lookups in what a node has learned, which is nothing before the first packet
     {"chk_lb_aff", "chk_lb_hairpin_reply", "dns_lookup", "chk_ecmp_nh", "chk_ecmp_nh_mac"}
 )
@@ -122,6 +122,8 @@ class Effects:
                 self._get_fdb(action, learned, packets)
                 pair = learned, self._network.bits(action.arguments["port"])
                 fields.write(target, fields.same(fields, [pair], packets), 1)
+            case "check_pkt_larger":  # the first packets are small
+                pass
             case name if name in _COPIES:
                 fields.take(fields, [(target, _COPIES[name])], packets)
             case name if name not in _NOT_FOUND:
