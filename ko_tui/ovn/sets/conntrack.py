@@ -55,6 +55,11 @@ class Conntrack:
         """Run ``ct_clear``."""
         self._fields.clear(packets, [CT_STATE.key, *(bits.key for bits, _ in (*MARKS, *self._original))])
 
+    def apply_late_source(self, packets: PacketSet) -> None:
+        """Give hairpin packets the source address that ``ct_snat_to_vip`` has chosen."""
+        self._fields.take(self._fields, [(self._traffic.source, self.late_source)], packets & self.late)
+        self.late -= packets
+
     def zones(self, table: TableId, packets: PacketSet, kind: str = "dnat") -> dict[Hashable, PacketSet]:
         """Return packets by their zones. A router has one for each ``kind`` of NAT."""
         if table.is_router or kind == "snat":
@@ -69,8 +74,7 @@ class Conntrack:
         """Set the conntrack fields of packets, and return those that can begin a new connection."""
         traffic = self._traffic
         fields = self._fields
-        fields.take(fields, [(traffic.source, self.late_source)], packets & self.late)
-        self.late -= packets
+        self.apply_late_source(packets)
         invalid = fields.having(PROTOCOL, packets & traffic.replies, Proto.TCP, Proto.ICMP, Proto.ICMPV6)
         fields.clear(packets, (CT_MARK.key, CT_LABEL.key))
         fields.write(CT_STATE, packets, Ct.TRK | Ct.NEW)
