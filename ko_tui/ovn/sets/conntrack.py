@@ -65,9 +65,14 @@ class Conntrack:
         if table.is_router or kind == "snat":
             return {(key, kind): part for key, part in self._fields.value(DATAPATH, packets).split().items()}
         at_router = self._fields.having(OUTPORT if table.is_egress else INPORT, packets, *self._patch_ports)
-        at_client = self._traffic.replies if table.is_egress else ~self._traffic.replies
+        replies = self._traffic.replies
         at_hosts = packets - at_router
-        zones = {"router ports": at_router, "client": at_hosts & at_client, "server": at_hosts - at_client}
+        zones = {"router ports": at_router}
+        if table.is_egress:
+            at_client = at_hosts & self._traffic.at_client
+            zones |= {"client": at_client, "server": at_hosts - replies, "other": (at_hosts & replies) - at_client}
+        else:
+            zones |= {"client": at_hosts - replies, "server": at_hosts & replies}
         return {zone: part for zone, part in zones.items() if part}
 
     def look_up(self, zone: Hashable, packets: PacketSet, *, translates: bool) -> PacketSet:

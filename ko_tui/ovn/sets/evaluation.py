@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from ko_tui.ovn.sets.endings import Ending, Fate
-from ko_tui.ovn.sets.fields import INPORT, OUTPORT, Fields
+from ko_tui.ovn.sets.fields import Fields
 from ko_tui.ovn.sets.flows import Flow, TableId
 from ko_tui.ovn.sets.labels import Labels
 from ko_tui.ovn.sets.matcher import Matcher
@@ -120,23 +120,23 @@ def _exchange(
     requests = left - traffic.replies
     arrived = traffic.fields.copy()
     arrival = Arrival(arrived, requests, traffic.alive)
-    traffic.end_as(Ending(Fate.ANSWERED), _returned(traffic, stacks, left - requests), arrived)
+    traffic.end_as(Ending(Fate.ANSWERED), _returned(traffic, left - requests), arrived)
     received = stacks.received(arrived, requests)
     accepted = stacks.accepted(arrived, received)
     complete = requests
     if extent is Extent.REPLIES:
         unresolved = stacks.reply(traffic, received)
         traffic.end(Fate.UNRESOLVED, unresolved)
-        complete = (requests - received) | _returned(traffic, stacks, pipelines.run(received - unresolved))
+        complete = (requests - received) | _returned(traffic, pipelines.run(received - unresolved))
     traffic.end_as(Ending(Fate.DELIVERED), complete & accepted, arrived)
     traffic.end_as(Ending(Fate.FORWARDED), complete - accepted, arrived)
     return arrival
 
 
-def _returned(traffic: Traffic, stacks: Stacks, replies: PacketSet) -> PacketSet:
+def _returned(traffic: Traffic, replies: PacketSet) -> PacketSet:
     """Return the replies that their clients accept, and end the others."""
-    at_client = traffic.fields.same(stacks.first, [(OUTPORT, INPORT)], replies)
-    accepted = traffic.fields.same(stacks.first, traffic.way_back, at_client)
+    at_client = replies & traffic.at_client
+    accepted = traffic.fields.same(traffic.first, traffic.way_back, at_client)
     traffic.end(Fate.FORWARDED, replies - at_client)
     traffic.end(Fate.IGNORED, at_client - accepted)
     return accepted

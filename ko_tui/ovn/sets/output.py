@@ -29,6 +29,7 @@ def enter_egress(traffic: Traffic, packets: PacketSet) -> PacketSet:
     omitted = fields.having(LOOPBACK, traffic.space.union(returning), 0)
     traffic.end(Fate.DROPPED, omitted)
     fields.clear(packets, NetworkWalker.cleared)
+    traffic.at_client |= fields.same(traffic.first, [(OUTPORT, INPORT)], packets & traffic.replies)
     return packets - omitted
 
 

@@ -35,6 +35,7 @@ class Traffic:
     ) -> None:
         self.network = network
         self.fields = fields
+        self.first = fields.copy()
         self.space = space = fields.space
         self.endings = endings
         self.backends = backends
@@ -45,6 +46,7 @@ class Traffic:
         self.way_back = list(zip(key, reversed(key), strict=True))
         self.alive = space.all
         self.replies = space.none
+        self.at_client = space.none  # the replies whose output port is that of their client
         self.indirect = space.none
         self.is_hairpin = False
         self._chosen = defaultdict[Variable, PacketSet](lambda: space.none)
