@@ -34,6 +34,7 @@ class Ending(Struct, frozen=True, cache_hash=True):
     ``flow`` decides about a packet that is not sent on. ``port`` gets a forwarded one. ``is_indirect`` is for a path
     with a gateway node, ECMP, session affinity or a router's NAT. ``datapath`` and ``route`` are left out for a direct
     delivery, and for an ACL that explains itself. ``unsupported`` is the action or field behind an unknown fate.
+    ``snat`` is the source address that a router has given to the packet, as a number.
     """
 
     fate: Fate
@@ -44,6 +45,7 @@ class Ending(Struct, frozen=True, cache_hash=True):
     route: Route = Route()
     is_indirect: bool = False
     unsupported: str = ""
+    snat: int = 0
 
     @property
     def acl(self) -> Flow | None:

@@ -12,7 +12,7 @@ from ko_tui.ovn.sets.conntrack import DNAT, SNAT, Conntrack
 from ko_tui.ovn.sets.fields import CT_MARK, DST_PORT, Bits
 from ko_tui.ovn.sets.flows import TableId
 from ko_tui.ovn.sets.space import PacketSet, Variable
-from ko_tui.ovn.sets.traffic import Backends, Traffic
+from ko_tui.ovn.sets.traffic import SNAT_ADDRESS, Backends, Traffic
 from ko_tui.ovn.sets.values import UnsupportedError, source_of
 
 Calls = Sequence[tuple[ActionCall, PacketSet]]
@@ -53,6 +53,8 @@ def _rewrite(traffic: Traffic, calls: Calls, nat: Bits, packets: PacketSet) -> N
         raise UnsupportedError(str(calls[0][0]))
     addresses = source_of((call.arguments["address"].value, hit) for call, hit in calls)
     traffic.fields.write(traffic.source if nat == SNAT else traffic.destination, packets, addresses)
+    if nat == SNAT:
+        traffic.fields.write(SNAT_ADDRESS, packets, addresses)
 
 
 def _balance(traffic: Traffic, calls: Calls, packets: PacketSet) -> None:

@@ -22,6 +22,7 @@ Backends = tuple[str, ...]
 """``ADDRESS:PORT`` for each value of the variable BACKEND. The last one has all further values."""
 _DECIDER = Bits("deciding flow")
 _ROUTE = Bits("route")
+SNAT_ADDRESS = Bits("SNAT address", 0, 128)
 
 
 class Traffic:
@@ -95,8 +96,10 @@ class Traffic:
 
     def end_as(self, ending: Ending, packets: PacketSet, fields: Fields) -> None:
         """Record an ending with the details that ``fields`` have."""
-        if not packets:
-            return
+        for snat, part in fields.value(SNAT_ADDRESS, packets).split().items():
+            self._end_by_flow(replace(ending, snat=snat), part, fields)
+
+    def _end_by_flow(self, ending: Ending, packets: PacketSet, fields: Fields) -> None:
         deciders = fields.value(_DECIDER, packets)
         for layer in deciders.layers:
             cases: list[tuple[Ending, PacketSet]] = []
