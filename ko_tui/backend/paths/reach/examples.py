@@ -115,7 +115,7 @@ class Examples:
         """Return the senders that can take the place of one end of a traced connection; 0 if it is not one."""
         roster = self._roster
         bit = roster.bit(end)
-        if not bit or _is_unique(endings, check):
+        if not bit or _is_unique(endings, check) or example.reach.cause_is_named_like(end):
             return bit
         if end.kind == "node" and check.traces_reply:  # its own routes decide whether its packets enter OVN
             return bit

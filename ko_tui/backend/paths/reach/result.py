@@ -120,6 +120,11 @@ class Reach(Struct, frozen=True):
         text = " ".join(self.texts)
         return any(name and name in text for name in _names(endpoint))
 
+    def cause_is_named_like(self, endpoint: Endpoint) -> bool:
+        """Return whether its cause is a policy or other object with the namespace and name of a pod or Service."""
+        cause = self.cause
+        return cause is not None and cause.kind not in ("Pod", "Service") and cause.path == endpoint.pod_key
+
     def leaks(self, protocol: str) -> bool:
         """Return whether data arrives although not every connection works. UDP needs no reply."""
         return self.partly or (protocol == "udp" and self.key == LOST_REPLY)
@@ -128,11 +133,12 @@ class Reach(Struct, frozen=True):
 class NameSwap:
     """Puts the names and addresses of other endpoints into a text. Each pair is a traced endpoint and another."""
 
-    def __init__(self, *pairs: tuple[Endpoint, Endpoint]) -> None:
+    def __init__(self, *pairs: tuple[Endpoint, Endpoint], keeping: str = "") -> None:
         self._replacements = {
             old: new
             for traced, other in pairs
             for old, new in zip(_names(traced), _names(other), strict=True)
+            if old != keeping
         }
 
     def apply(self, value: Any) -> Any:
@@ -168,7 +174,8 @@ def renamed(traced: Reach, source: Endpoint, *others: tuple[Endpoint, Endpoint])
     pairs = [(old, new) for old, new in (*others, (traced.source, source)) if old != new]
     if traced.finding is None or not pairs:
         return replace(traced, source=source)
-    swap = NameSwap(*pairs).apply
+    is_ambiguous = any(traced.cause_is_named_like(old) for old, _ in pairs)
+    swap = NameSwap(*pairs, keeping=traced.cause.path if traced.cause and is_ambiguous else "").apply
     missed = sorted(zip(map(swap, traced.missed), map(swap, traced.reasons), strict=True))
     reasons = tuple(reason for _, reason in missed)
     finding = replace(
