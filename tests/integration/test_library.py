@@ -30,6 +30,11 @@ def test_the_example_of_a_query_runs(tmp_path: Path) -> None:
     assert run(examples[1], tmp_path) == "True found default/web-0\n"
 
 
+def test_the_example_of_sets_runs(tmp_path: Path) -> None:
+    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/library.md").read_text(), re.DOTALL)
+    assert run(examples[2], tmp_path) == "[range(80, 81)]\n"
+
+
 def test_the_example_of_the_docstring_runs(tmp_path: Path) -> None:
     example = re.search(r"((?:^(?: {4}.*)?\n)+)^- ", ovn.__doc__ or "", re.MULTILINE)
     assert example is not None
@@ -56,6 +61,7 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
         "ko_tui.i18n",
         "ko_tui.catalog",
         "ko_tui.util",
+        "ko_tui.util.bit_masks",
         "ko_tui.util.templates",
         "ko_tui.util.data_files",
         "ko_tui.util.decoders",

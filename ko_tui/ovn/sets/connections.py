@@ -118,6 +118,10 @@ class ConnectionSets:
         """Return the connections of the senders at these positions."""
         return self.space.among(Variable.SENDER, numbers)
 
+    def from_ports(self, *names: str) -> PacketSet:
+        """Return the connections that enter by these logical ports."""
+        return self.from_senders(n for n, sender in enumerate(self.hosts.senders) if sender.port in names)
+
     def to(self, *addresses: str) -> PacketSet:
         """Return the connections to some addresses, listed or not."""
         return self.space.union(self.space.point(self._destination(address)) for address in addresses)
