@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from typing import Literal
 
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.snapshot.saved_lflows import lflow_list
 from ko_tui.backend.access.source import Cancel
@@ -104,9 +106,12 @@ def flow_rows(
     """
     if not cookies:
         return []
-    wanted = set(cookies)
     contents = cluster.database("sb", cancel=cancel).table(table)
-    rows = (row for uuid in contents if uuid[:8] in wanted and (row := contents.get(uuid)))
+    uuids = cluster.cache.get(("sorted UUIDs", table), partial(sorted, contents), max_age=THIS_QUESTION).value
+    ranges = (
+        uuids[bisect(uuids, f"{cookie}-") : bisect(uuids, f"{cookie}.")] for cookie in dict.fromkeys(cookies)
+    )
+    rows = filter(None, map(contents.get, chain.from_iterable(ranges)))
     return find_rows(rows, contents.columns, table, columns, (), "")
 
 

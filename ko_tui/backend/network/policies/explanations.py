@@ -41,6 +41,7 @@ _DENIES = {
     "ingress": N_("Ingress rule {number} denies {ports} from {peers}."),
     "egress": N_("Egress rule {number} denies {ports} to {peers}."),
 }
+_ANY_END = {"ingress": N_("this source"), "egress": N_("this destination")}
 _NO_RULES = {
     "ingress": N_("It has no ingress rules, so no traffic can reach its pods."),
     "egress": N_("It has no egress rules, so its pods cannot send any traffic."),
@@ -51,10 +52,11 @@ def failed_rule(policy: Policy, peer: Peer, direction: str, *, mention_peer: boo
     """Return what fails in the rule of a NetworkPolicy that comes closest to allowing a connection.
 
     A rule whose peers match is closer than one whose ports do. Returns "" if a named port decides, since each pod may
-    give it another number. Without ``mention_peer``, the text is the same for all peers that do not match.
+    give it another number. Without ``mention_peer``, the text does not name the peer.
     """
     if not policy.rules(direction):
         return tr(_NO_RULES[direction])
+    end = peer.name if mention_peer else tr(_ANY_END[direction])
     misses = []
     for rule in policy.rules(direction):
         peer_matches = rule.selects_peer(peer)
@@ -63,7 +65,7 @@ def failed_rule(policy: Policy, peer: Peer, direction: str, *, mention_peer: boo
             text = _describe_other_peer(rule, peer, direction, port_matches, mention_peer=mention_peer)
             misses.append((1 if port_matches else 2, text))
         elif port_matches is False:
-            misses.append((0, rule.describe(_MISMATCHES[direction, "port"], end=peer.name)))
+            misses.append((0, rule.describe(_MISMATCHES[direction, "port"], end=end)))
         else:
             return _describe_not_applied(rule, direction) if port_matches else ""
     return min(misses, key=itemgetter(0))[1]
