@@ -16,7 +16,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.commands.inventory.missing_steps import missing_steps
-from ko_tui.backend.commands.inventory.policy_check import PolicyCheck
+from ko_tui.backend.commands.inventory.policy_check import CheckedPorts, PolicyCheck
 from ko_tui.backend.commands.inventory.port_states import (
     EndpointChecks,
     EndpointTraces,
@@ -77,6 +77,7 @@ class PodSurvey:
         self.traces = EndpointTraces()
         self._endpoints: Sequence[Endpoint] = ()
         self._steps: NetworkStates = {}
+        self._checked: CheckedPorts | None = None
         self._traced: Traced | None = None
         self._pause_until = 0.0
 
@@ -207,6 +208,9 @@ class PodSurvey:
         uids = {endpoint.uid for endpoint in traced.endpoints}
         left = {nic.key: nic for nic in check.endpoints if nic.uid in uids and self._is_needed(nic)}
         policies = {nic: note for nic, note in self.traces.policies.items() if nic[1] in uids}
+        for key in self._unchanged(check, traced):
+            left.pop(key, None)
+        self._checked = None
         in_order = deque(left)
         next_update = time.monotonic() + UPDATE_SECONDS
         with progress.step(
@@ -221,6 +225,14 @@ class PodSurvey:
                     self.traces = replace(self.traces, policies=dict(policies))
                     on_change()
                     next_update = time.monotonic() + UPDATE_SECONDS
+        self._checked = check.checked
+
+    def _unchanged(self, check: PolicyCheck, traced: Traced) -> set[str]:
+        """Return the keys of the endpoints whose last result still holds."""
+        last = self._traced
+        if last and self._checked and (last.endpoints, last.problems) == (traced.endpoints, traced.problems):
+            return check.unchanged_since(self._checked)
+        return set()
 
 
 def read_states(

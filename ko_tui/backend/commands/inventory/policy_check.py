@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Set
+from typing import TYPE_CHECKING, NamedTuple
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -21,6 +22,14 @@ from ko_tui.ovn.packet import Protocol
 
 if TYPE_CHECKING:
     from ko_tui.ovn.sets.endings import Ending
+    from ko_tui.ovn.sets.labels import Labels
+
+
+class CheckedPorts(NamedTuple):
+    """The ports that were checked, and how the connections to them end in each IP family."""
+
+    targets: Set[TargetPort]
+    endings: Mapping[int, Labels[Ending]]
 
 
 class PolicyCheck:
@@ -58,6 +67,27 @@ class PolicyCheck:
         evidence = tr("This count includes nodes. ko-tui reach may list some of them as unknown.")
         advice = tr("See which sources, and by which rule: ko-tui reach {pod} {port}", **facts)
         return Finding(Severity.INFO, "connection.blocked", title, evidence, next_step=advice, facts=facts)
+
+    @property
+    def checked(self) -> CheckedPorts:
+        surveys = self._tracer.surveys.items()
+        return CheckedPorts(
+            {*self._tracer.expected}, {family: each.endings for (family, only), each in surveys if only}
+        )
+
+    @background_work()
+    def unchanged_since(self, earlier: CheckedPorts) -> set[str]:
+        """Return the keys of the endpoints to which the same flows block the same sources as earlier."""
+        same = [
+            target.destination
+            for target in self._tracer.expected
+            if target in earlier.targets and earlier.endings
+        ]
+        for family, endings in earlier.endings.items():
+            with self._tracer.nodes.applied():
+                addresses = {"", *self._tracer.survey(family, _may_count).unchanged_since(endings)}
+            same = [endpoint for endpoint in same if endpoint.ip(family) in addresses]
+        return {endpoint.key for endpoint in same}
 
     def blocked(self, endpoint: Endpoint) -> Counter[str]:
         """Return how many sources each policy blocks. Their own egress policies and subnets do not count."""

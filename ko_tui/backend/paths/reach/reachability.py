@@ -129,7 +129,7 @@ class Reachability:
         self.roster = Roster(list(endpoints))
         self.endpoints = self.roster.endpoints
         self.expected: Sequence[TargetPort] = ()
-        self._surveys: dict[tuple[int, EndingFilter | None], Survey] = {}
+        self.surveys: dict[tuple[int, EndingFilter | None], Survey] = {}
         self._unread_receivers: dict[str, int] = {}  # for each destination, the nodes that were left out
 
     def to(self, request: TraceRequest, *, is_source: EndpointFilter = any_endpoint) -> list[Reach]:
@@ -267,7 +267,7 @@ class Reachability:
         try:
             for family, alike in self._by_family(tracer, sources & ~sum(rerouted)):
                 pools += (
-                    self._survey(family, only).pools(tracer, alike)
+                    self.survey(family, only).pools(tracer, alike)
                     if family
                     else _unsent(tracer, self.roster, alike)
                 )
@@ -289,7 +289,7 @@ class Reachability:
         destination = tracer.target.destination
         count = sources.bit_count()
         is_many = count >= MIN_SOURCES_TO_GROUP or count * len(self.expected) >= MIN_PAIRS_TO_GROUP
-        if not (is_many or self._surveys) or not _is_usual(tracer.request, destination):
+        if not (is_many or self.surveys) or not _is_usual(tracer.request, destination):
             return
         sources &= ~self.roster.same_host(destination)
         for family in filter(destination.ip, [tracer.request.family] if tracer.request.family else (4, 6)):
@@ -299,13 +299,14 @@ class Reachability:
         if not tracer.request.family and sources:
             yield 0, sources
 
-    def _survey(self, family: int, only: EndingFilter | None) -> Survey:
+    def survey(self, family: int, only: EndingFilter | None) -> Survey:
+        """Return one of the ``surveys``, and create it if necessary."""
         from ko_tui.backend.paths.reach.survey import Survey  # loads the engine
 
-        if (family, only) not in self._surveys:
+        if (family, only) not in self.surveys:
             survey = Survey(self._cluster, self.roster, family, self.expected, self._differences(), only)
-            self._surveys[family, only] = survey
-        return self._surveys[family, only]
+            self.surveys[family, only] = survey
+        return self.surveys[family, only]
 
 
 def _unsent(tracer: DestinationTracer, roster: Roster, sources: int) -> Iterator[tuple[int, Sequence[Leg]]]:

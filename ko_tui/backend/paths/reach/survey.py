@@ -91,6 +91,26 @@ class Survey:
         way = Way(tracer, destination, "", traits)
         yield sources, [self._leg(examples, way, {**values, Variable.BACKEND: 0}, sources)]
 
+    @property
+    def endings(self) -> Labels[Ending]:
+        """The endings of the expected connections."""
+        with self._space.bounded():
+            return self._evaluation(self._extent)[1]
+
+    def unchanged_since(self, earlier: Labels[Ending]) -> set[str]:
+        """Return the addresses to which all connections are known to have the same :attr:`endings` as earlier."""
+        if earlier.space is not self._space:
+            return set()
+        with self._space.bounded():
+            unknown = self.endings.where(lambda ending: ending.fate is Fate.UNKNOWN).relation
+            changed = self._space.project(
+                self.endings.relation ^ earlier.relation | unknown, Variable.DESTINATION
+            )
+            mask = self._space.mask(changed, Variable.DESTINATION)
+        return {
+            address for number, address in enumerate(self._sets.hosts.destinations) if not mask >> number & 1
+        }
+
     def _values(self, address: str, protocol: Protocol, port: int) -> _Values:
         """Return the variables of a destination, and include it in the next evaluations."""
         values = self._sets.values(address, protocol, port)
