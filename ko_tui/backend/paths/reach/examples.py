@@ -9,18 +9,23 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.gateways.pods import treats_alike
+from ko_tui.backend.paths.diagnosis.cause import rules_selecting
 from ko_tui.backend.paths.reach.likeness import Kinds
 from ko_tui.backend.paths.reach.named_senders import NamedSenders
+from ko_tui.backend.paths.reach.policy_rows import failed_comparison
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.results import Example, Part
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace.connection_check import ConnectionCheck
+from ko_tui.errors import ClusterError
 from ko_tui.ovn.row_names import SECURITY_GROUP_PREFIX
 from ko_tui.ovn.sets.endings import Ending, Fate, Route
-from ko_tui.util.bit_masks import lowest_bit
+from ko_tui.util.bit_masks import lowest_bit, masks_by_key
 
 Endings = tuple[Ending, ...]
 """Those of one connection: one for each next hop that makes a difference."""
@@ -54,6 +59,7 @@ class Examples:
         self._roster = roster
         self._kinds = kinds
         self._named = named
+        self._by_rules: dict[Hashable, dict[Hashable, int]] = {}
         self._shared = defaultdict[Hashable, defaultdict[Hashable, list[_Shared]]](lambda: defaultdict(list))
 
     def parts(self, way: Way, classes: Iterable[tuple[Endings, int]]) -> list[Part]:
@@ -109,7 +115,24 @@ class Examples:
                     sources &= self._same_side(source, self._named.by_policy(ending.acl))
                 else:
                     receivers &= self._same_side(way.receiver, self._named.by_policy(ending.acl))
+        for cause in check.causes if check.names_rules else ():
+            sources &= self._selected_alike(way.tracer.cluster, cause, source)
+            receivers &= self._selected_alike(way.tracer.cluster, cause, way.receiver)
         return _Shared(sources, receivers, None if is_plain else example)
+
+    def _selected_alike(self, cluster: Cluster, cause: Finding, end: Endpoint) -> int:
+        """Return the senders that the same rules select as a peer, unless the address sets are known to show that."""
+        peer = cause.facts.get("peer", {})
+        if peer.get("name") != end.key or not (cluster.is_past or failed_comparison(cluster)):
+            return -1
+        key = cause.cause, cause.facts["direction"], ":" in peer["address"]
+        if key not in self._by_rules:
+            try:
+                selecting = rules_selecting(cluster, cause)
+                self._by_rules[key] = masks_by_key(map(selecting, self._roster.senders)) if selecting else {}
+            except ClusterError:
+                return self._roster.bit(end) or -1
+        return self._same_side(end, self._by_rules[key].values())
 
     def _alike(self, end: Endpoint, endings: Endings, example: Example, check: ConnectionCheck) -> int:
         """Return the senders that can take the place of one end of a traced connection; 0 if it is not one."""
