@@ -10,6 +10,7 @@ from textwrap import dedent
 
 from ko_tui import ovn
 from tests.support.folders import ROOT
+from tests.support.imports import loaded_by
 
 
 def run(code: str, directory: Path) -> str:
@@ -62,9 +63,18 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
         "ko_tui.catalog",
         "ko_tui.util",
         "ko_tui.util.bit_masks",
+        "ko_tui.util.garbage",
         "ko_tui.util.templates",
         "ko_tui.util.data_files",
         "ko_tui.util.decoders",
         "ko_tui.util.regex",
         "ko_tui.util.sharing",
     }
+
+
+def test_a_single_trace_does_not_import_the_sets() -> None:
+    loaded = loaded_by(
+        "from ko_tui.cli.entry import main\nmain(['--demo', 'trace', 'default/client', 'default/server', 'tcp', '80'])"
+    )
+    assert "ko_tui.ovn.simulate.simulator" in loaded
+    assert not {name for name in loaded if name.startswith(("oxidd", "ko_tui.ovn.sets"))}

@@ -81,7 +81,9 @@ def seen_in(trace: Trace, simulation: Simulation) -> Seen:
         apply_late_source(headers := dict(last.state))
         return Seen(Fate.FORWARDED, is_reply, last.datapath.ports[headers["outport"]].name, headers)
     if outcome.decided and "_acl" in outcome.decided.name:
-        last = next(step for step, stage in zip(simulation.steps, stages, strict=True) if stage is outcome.decided)
+        last = next(
+            step for step, stage in zip(simulation.steps, stages, strict=True) if stage is outcome.decided
+        )
     flows = {flow.uuid[:8] for flow in last.flow.stage.matching(last.state)} if last.flow else {""}
     if outcome.reason in ("loopback", "no_output"):
         flows = {""}
@@ -103,7 +105,9 @@ class Simulated:
         port = self._simulator.southbound.ports[name]
         packet = packet | {"inport": port.tunnel_key}
         simulation = self._simulator.send(port.datapath, packet, self._options)
-        selecting = (step.flow for step in simulation.steps if step.flow and "select(" in step.flow.actions_text)
+        selecting = (
+            step.flow for step in simulation.steps if step.flow and "select(" in step.flow.actions_text
+        )
         if flow := next(selecting, None):
             chosen, _ = flow.actions[-1].arguments["members"].weights[: self._hop + 1][-1]
             simulation = self._simulator.send(port.datapath, packet, replace(self._options, select_id=chosen))
@@ -156,6 +160,7 @@ class SetCheck:
 
     def judge(self, member: Connection, request: Seen, last: Seen, extent: Extent) -> str:
         """Return how the result of :meth:`exchange` differs from the set of a connection; "" if it does not."""
+        extent = Extent.REQUESTS if self._is_to_itself(member, request) else extent
         ending = self.ending(member, extent)
         wrong = []
         if (ending.fate, ending.is_reply) != (last.fate, last.is_reply):
@@ -178,7 +183,11 @@ class SetCheck:
         expected[fields.OUTPORT] = self.sets.network.port_number(request.port)
         for arrival in self.sets.evaluate(point, extent).arrivals:
             if point & arrival.packets & arrival.alive:
-                return [bits.key for bits, value in expected.items() if not arrival.fields.having(bits, point, value)]
+                return [
+                    bits.key
+                    for bits, value in expected.items()
+                    if not arrival.fields.having(bits, point, value)
+                ]
         return ["arrival"]
 
     def exchange(self, member: Connection, send: Send, extent: Extent) -> tuple[Seen, Seen]:
@@ -191,18 +200,25 @@ class SetCheck:
         server = self._hosts.get(request.port)
         if server is None:
             return request, request
-        if extent is Extent.REPLIES and not is_hairpin(member):
+        if extent is Extent.REPLIES and not is_hairpin(member) and not self._is_to_itself(member, request):
             reply = self._send_from(server, self._reply(request.headers), send)
             if lost := _lost_reply(reply, client, packet):
                 return request, lost
         is_own = request.headers[self._destination.key] in map(address_number, server.addresses)
         return request, Seen(Fate.DELIVERED) if is_own else request
 
+    def _is_to_itself(self, member: Connection, request: Seen) -> bool:
+        """Return whether a request returns to its port with its own source. The sets do not cover such a reply."""
+        is_back = request.port == self.sets.hosts.senders[member.sender].port
+        return is_back and request.headers[self._source.key] == address_number(member.source)
+
     def _request(self, member: Connection) -> State:
         addresses = address_number(member.source), address_number(member.destination)
         if member.protocol is Protocol.ICMP:
             return self._packet(TCP_SYN, _PINGS[self._family], *addresses, ECHO_TYPES[self._family][0], 0)
-        return self._packet(TCP_SYN, getattr(Proto, member.protocol.name), *addresses, member.source_port, member.port)
+        return self._packet(
+            TCP_SYN, getattr(Proto, member.protocol.name), *addresses, member.source_port, member.port
+        )
 
     def _reply(self, request: State) -> State:
         return self._packet(_SYN_ACK, *connection_key(request).reversed())

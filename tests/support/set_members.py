@@ -7,13 +7,20 @@ from functools import cache
 from random import Random
 
 from ko_tui.ovn.sets.connections import Connection, ConnectionSets
-from ko_tui.ovn.sets.endings import Ending
+from ko_tui.ovn.sets.endings import Ending, Fate
 from ko_tui.ovn.sets.hosts import Hosts, Link, Sender, port_addresses
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
 from ko_tui.ovn.simulate.southbound import Southbound
 
-_BORDERS = (Variable.DESTINATION, Variable.OUTSIDE, Variable.PROTOCOL, Variable.PORT, Variable.SOURCE_PORT, Variable.SENDER)
+_BORDERS = (
+    Variable.DESTINATION,
+    Variable.OUTSIDE,
+    Variable.PROTOCOL,
+    Variable.PORT,
+    Variable.SOURCE_PORT,
+    Variable.SENDER,
+)
 
 
 def hosts_with_outside(southbound: Southbound, family: int) -> Hosts:
@@ -46,7 +53,7 @@ class Members:
         self._evaluation = sets.evaluate()
         self._endings = self._evaluation.endings.of(self._among)
         self._with_ending = cache(self._find_ending)
-        self._arriving = self._space.union(each.packets & each.alive for each in self._evaluation.arrivals)
+        self._arriving = self._evaluation.with_fate(Fate.DELIVERED, Fate.FORWARDED)
         self._balanced = self._evaluation.backends.packets
 
     def choose(self) -> Connection:
@@ -66,9 +73,9 @@ class Members:
         kind = self._random.random()
         if kind < 0.4:
             return self._with_ending(self._random.choice(self._endings))
-        if kind < 0.55:
-            return self._arriving - self._sets.to_outside
-        if kind < 0.7:
+        if kind < 0.6:
+            return self._arriving
+        if kind < 0.75:
             return self._balanced
         network = self._sets.network
         visit = self._random.choice(self._evaluation.visits)

@@ -70,7 +70,11 @@ class Conntrack:
         zones = {"router ports": at_router}
         if table.is_egress:
             at_client = at_hosts & self._traffic.at_client
-            zones |= {"client": at_client, "server": at_hosts - replies, "other": (at_hosts & replies) - at_client}
+            zones |= {
+                "client": at_client,
+                "server": at_hosts - replies,
+                "other": (at_hosts & replies) - at_client,
+            }
         else:
             zones |= {"client": at_hosts - replies, "server": at_hosts & replies}
         return {zone: part for zone, part in zones.items() if part}

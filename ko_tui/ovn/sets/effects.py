@@ -33,7 +33,9 @@ from ko_tui.ovn.sets.values import Constants, UnsupportedError, exactly, source_
 from ko_tui.ovn.simulate.network import Prefixes, allowed_addresses, known_neighbours, load_balancers
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, AllowedAddresses
 
-_NO_EFFECT = frozenset({"log", "sample", "mirror", "put_fdb", "mac_cache_use", "commit_ecmp_nh", "set_meter", "set_queue"})
+_NO_EFFECT = frozenset(
+    {"log", "sample", "mirror", "put_fdb", "mac_cache_use", "commit_ecmp_nh", "set_meter", "set_queue"}
+)
 _NOT_FOUND = frozenset(  # lookups in what a node has learned, which is nothing before the first packet
     {"chk_lb_aff", "chk_lb_hairpin_reply", "dns_lookup", "chk_ecmp_nh", "chk_ecmp_nh_mac"}
 )

@@ -118,7 +118,9 @@ class Tracker(Struct):
             translated = to or key
             connection = Connection(key, translated.reversed())
             connections[key] = connection
-            connections.setdefault(connection.reply, connection)  # a second commit after NAT does not undo that
+            connections.setdefault(
+                connection.reply, connection
+            )  # a second commit after NAT does not undo that
             if to is not None:
                 _translate(state, key, to)
         return connection

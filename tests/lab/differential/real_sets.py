@@ -6,6 +6,8 @@ from collections.abc import Callable
 from itertools import count as count_from
 from random import Random
 
+from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
+from ko_tui.ovn.output.trace_model import UNBOUND, UNCONNECTED
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.packet import MAX_PORT, Protocol
 from ko_tui.ovn.sets.connections import Connection, ConnectionSets
@@ -18,9 +20,9 @@ from ko_tui.ovn.simulate.southbound import parse_mac
 from tests.lab.differential.cluster import Maker
 from tests.lab.differential.dataplane import DataPlane
 from tests.lab.differential.frames import Frame
-from tests.lab.differential.real import fate
+from tests.lab.differential.real import bindings_of, fate
 from tests.lab.differential.sets import with_any_choice
-from tests.support.set_check import Seen, SetCheck, Tally
+from tests.support.set_check import Seen, SetCheck, Simulated, Tally
 from tests.support.set_members import Members, hosts_with_outside
 
 MEMBERS = {4: 35, 6: 15}  # of one cluster, by IP family
@@ -60,8 +62,23 @@ def _compare_family(ovn: DataPlane, family: int, count: int, random: Random, tal
             check = SetCheck(simulator, check.sets.updated(simulator))
         if difference and ovn.gave_up() > gave_up:
             tally.excused["too many recirculations"] += 1
+        elif difference and (reason := _broken_binding(check, member)):
+            tally.excused[reason] += 1
         elif difference:
             tally.wrong.append(difference)
+
+
+def _broken_binding(check: SetCheck, member: Connection) -> str:
+    """Return why the node cannot use a port on the path, or "". The diagnosis finds that: it is in no flow."""
+    check.exchange(member, simulated := Simulated(check.simulator, member), Extent.REPLIES)
+    for simulation in simulated.simulations:
+        first, trace = simulation.steps[0], simulation.trace()
+        stop_at_unbound_ports(
+            trace, first.datapath.ports[first.state["inport"]].name, bindings_of(check.simulator)
+        )
+        if reasons := {outcome.reason for outcome in trace.outcomes} & {UNBOUND, UNCONNECTED}:
+            return reasons.pop()
+    return ""
 
 
 def _sendable(ovn: DataPlane, sets: ConnectionSets) -> PacketSet:
@@ -75,7 +92,9 @@ def _sendable(ovn: DataPlane, sets: ConnectionSets) -> PacketSet:
 def _compare(ovn: DataPlane, check: SetCheck, member: Connection, tally: Tally) -> str:
     """Count a connection, unless it differs from its set for every backend and next hop. Then return how."""
     ovn.forget()
-    request, last = check.exchange(member._replace(backend=""), lambda *sent: _send(ovn, *sent), Extent.REPLIES)
+    request, last = check.exchange(
+        member._replace(backend=""), lambda *sent: _send(ovn, *sent), Extent.REPLIES
+    )
     for choice in with_any_choice(check.sets, member):
         ending = check.ending(choice)
         if ending.fate is Fate.UNKNOWN:
@@ -83,8 +102,14 @@ def _compare(ovn: DataPlane, check: SetCheck, member: Connection, tally: Tally) 
             return ""
         # From outside, a missing next hop or a port without an interface looks like a drop.
         is_silent = ending.fate is Fate.UNRESOLVED or (ending.port and ending.port not in ovn.wires)
-        seen = last._replace(fate=ending.fate, port=ending.port) if is_silent and last.fate is Fate.DROPPED else last
-        if not request.port and not check.sets.evaluate().arrivals[-1].packets & check.sets.space.point(choice.values):
+        seen = (
+            last._replace(fate=ending.fate, port=ending.port)
+            if is_silent and last.fate is Fate.DROPPED
+            else last
+        )
+        if not request.port and not check.sets.evaluate().arrivals[-1].packets & check.sets.space.point(
+            choice.values
+        ):
             seen = seen._replace(is_reply=ending.is_reply)  # so does the lost reply of a router
         if not check.judge(choice, request, seen, Extent.REPLIES):
             tally.agreed[check.kind(choice)] += 1

@@ -33,7 +33,12 @@ from tests.support.set_members import Members, hosts_with_outside
 MEMBERS = {4: 150, 6: 60}  # of one cluster, by IP family
 _NEW = SimulationOptions(ct=("new",) * 40)
 _TRANSPORTS = {Proto.TCP: "tcp", Proto.UDP: "udp", Proto.SCTP: "sctp"}
-_NOT_MODELLED = {"is_chassis_resident": "nodes", "ct_mark": "connections", "ct.": "connections", "flags.": "flags"}
+_NOT_MODELLED = {
+    "is_chassis_resident": "nodes",
+    "ct_mark": "connections",
+    "ct.": "connections",
+    "flags.": "flags",
+}
 """What ovn-trace lacks, by the text of a match that needs it."""
 
 
@@ -164,5 +169,10 @@ def _known_fault(check: SetCheck, member: Connection, twin: Simulation) -> str:
         matches = " ".join(flow.match for pair in pairs[fork : fork + 1] for flow in pair if flow)
         faults = [key for key in network.corrections if key not in ("backend", "reset")]
         faults += (fault for text, fault in _NOT_MODELLED.items() if text in matches)
-        candidates.append((fork, next(iter(faults), "")))
-    return max(candidates)[1]
+        is_same_backend = _destinations(twin) <= _destinations(network)
+        candidates.append((is_same_backend, fork, next(iter(faults), "")))
+    return max(candidates)[-1]
+
+
+def _destinations(simulation: Simulation) -> set[int]:
+    return {connection_key(step.state).destination for step in simulation.steps}

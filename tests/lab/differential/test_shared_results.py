@@ -13,13 +13,13 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import has_own_port
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.inventory.policy_check import PolicyCheck
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.reach.grid import grid_targets, reach_grid
 from ko_tui.backend.paths.reach.reachability import Reachability
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.ovn.simulate.simulator import Simulator
-from ko_tui.backend.commands.inventory.policy_check import PolicyCheck
 from tests.lab.differential.random_pods import OUTSIDE, RandomPods
 from tests.support.folders import FIXTURES
 
@@ -54,7 +54,13 @@ def _answers(cluster: Cluster, destinations: Sequence[str], step: int) -> Answer
 
 def _by_source(destination: str, results: Iterable[Reach]) -> Answers:
     for result in results:
-        verdict = result.reached, result.state, result.key, str(result.why), result.cause and result.cause.path
+        verdict = (
+            result.reached,
+            result.state,
+            result.key,
+            str(result.why),
+            result.cause and result.cause.path,
+        )
         backends = result.tried, result.missed, tuple(map(str, result.reasons)), result.unknown
         yield (destination, result.source.key), (*verdict, *backends)
 
@@ -73,7 +79,11 @@ def check(snapshot: Path, destinations: Sequence[str], step: int = 1) -> None:
         packets.append(send.call_count)
     shared, single = answers
     assert shared.keys() == single.keys()
-    wrong = [f"{pair}\n  single {single[pair]}\n  shared {shared[pair]}" for pair in single if shared[pair] != single[pair]]
+    wrong = [
+        f"{pair}\n  single {single[pair]}\n  shared {shared[pair]}"
+        for pair in single
+        if shared[pair] != single[pair]
+    ]
     assert not wrong, "\n".join([f"{len(wrong)} of {len(single)}", *wrong[:: len(wrong) // 8 + 1]])
     assert packets[0] < packets[1], "no trace was shared"
 

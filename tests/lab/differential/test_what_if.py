@@ -50,7 +50,9 @@ def check(command: tuple[str, ...], ends: int, seed: int) -> int:
                     (source.key, end.key, ports, effect.before, effect.after) for ports in effect.traffic
                 }
     texts = {row["match"] for each in (unchanged, changed) for row in each["sb"].table("Logical_Flow").rows()}
-    named = (int(port) for text in texts if "p.dst" in text for port in re.findall(r"= (\d+)\b(?![.:])", text))
+    named = (
+        int(port) for text in texts if "p.dst" in text for port in re.findall(r"= (\d+)\b(?![.:])", text)
+    )
     ports = sorted({port + step for port in named for step in (-1, 0, 1)} & {*range(1, 65536)})
     count = 0
     services = [end for end in inventory.endpoints if end.kind == "service" and end.ips]

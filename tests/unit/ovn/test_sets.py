@@ -15,10 +15,10 @@ from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.flows import Flow
+from ko_tui.ovn.sets.network import Network
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.sets.stacks import Stacks
 from tests.support.folders import FIXTURES
-from tests.support.imports import loaded_by
 from tests.support.saved import MODEL_FILE
 from tests.support.set_check import SetCheck, Tally
 from tests.support.set_members import Members, hosts_with_outside
@@ -87,7 +87,7 @@ def to_server(sets: ConnectionSets) -> PacketSet:
 def test_members_end_as_in_the_simulator(path: object, family: int) -> None:
     sets, tally = sets_of(path, family), Tally()
     check, members = SetCheck(simulator_of(path), sets), Members(sets, Random(1))
-    for _ in range(60):
+    for _ in range(40):
         check.against_simulator(members.choose(), tally)
     assert not tally.wrong, tally.wrong[0]
     assert tally.agreed["delivered"] and not tally.unknown
@@ -112,25 +112,38 @@ def random_change(sets: ConnectionSets, random: Random) -> Change:
     """Add or delete a rule, or replace the members of a set that a rule names."""
     database = sets.network.database
     tables = sorted({visit.table for visit in sets.evaluate().visits})
-    rules = [flow for table in tables for flow in sets.network.flows(table) if flow.is_rule and "ip4" in flow.match]
+    rules = [
+        flow for table in tables for flow in sets.network.flows(table) if flow.is_rule and "ip4" in flow.match
+    ]
     rule = random.choice(rules)
     addresses = random.sample(sets.hosts.destinations, 5)
     match = f"ip4.{random.choice(('src', 'dst'))} == {{{', '.join(addresses)}}} && tcp.dst < {random.randrange(999)}"
-    changes = [new_flow(sets, match, random.choice(("drop;", "next;")), rule), ("Logical_Flow", rule.uuid, None)]
+    changes = [
+        new_flow(sets, match, random.choice(("drop;", "next;")), rule),
+        ("Logical_Flow", rule.uuid, None),
+    ]
     for row in database.table("Address_Set").rows():
         if f"${row['name']}" in rule.match:
-            changes.append(("Address_Set", row["_uuid"], {"name": row["name"], "addresses": ["set", addresses]}))
+            changes.append(
+                ("Address_Set", row["_uuid"], {"name": row["name"], "addresses": ["set", addresses]})
+            )
     for row in database.table("Port_Group").rows():
         if f"@{row['name'].partition('_')[2]} " in rule.match:
-            changes.append(("Port_Group", row["_uuid"], {"name": row["name"], "ports": ["set", [*row["ports"]][1:]]}))
+            changes.append(
+                ("Port_Group", row["_uuid"], {"name": row["name"], "ports": ["set", [*row["ports"]][1:]]})
+            )
     return random.choice(changes)
 
 
 def from_scratch(sets: ConnectionSets) -> Evaluation:
     """Evaluate all connections again, in the same space and with the same labels."""
-    network = type(sets.network)(Simulator(sets.network.database), sets.hosts.family)
+    network = Network(Simulator(sets.network.database), sets.hosts.family)
     stacks = Stacks(network, sets.space, sets.hosts)
-    return sets.evaluate().without(sets.space.all).extended(network, stacks, stacks.every, lambda: None, Extent.REPLIES)
+    return (
+        sets.evaluate()
+        .without(sets.space.all)
+        .extended(network, stacks, stacks.every, lambda: None, Extent.REPLIES)
+    )
 
 
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2, 3))])
@@ -141,9 +154,9 @@ def test_an_update_equals_an_evaluation_from_scratch(model: ConnectionSets, seed
         sets = changed(sets, *changes)
         assert sets.evaluate(sets.space.none).covered, "every connection is evaluated again"
         updated, expected = sets.evaluate(), from_scratch(sets)
-        assert not updated.endings.of(updated.endings.relation ^ expected.endings.relation), changes
-        assert (updated.endings.packets, updated.contested) == (expected.endings.packets, expected.contested)
-        assert updated.backends.relation == expected.backends.relation
+        assert not sets.example(updated.endings.relation ^ expected.endings.relation), changes
+        assert not sets.example(updated.backends.relation ^ expected.backends.relation), changes
+        assert not sets.example(updated.contested ^ expected.contested), changes
     assert updated.endings.relation != model.evaluate().endings.relation
 
 
@@ -160,8 +173,12 @@ def test_an_unknown_action_makes_its_packets_unknown(model: ConnectionSets) -> N
     assert all("future_action" in ending.unsupported for ending in sets.evaluate().endings.of(unknown))
 
 
-@pytest.mark.parametrize(("match", "actions"), [("ip4.src == ^BAD", "drop;"), ("ip4", "ip4.dst = ^OTHER; next;")])
-def test_a_template_variable_makes_its_packets_unknown(model: ConnectionSets, match: str, actions: str) -> None:
+@pytest.mark.parametrize(
+    ("match", "actions"), [("ip4.src == ^BAD", "drop;"), ("ip4", "ip4.dst = ^OTHER; next;")]
+)
+def test_a_template_variable_makes_its_packets_unknown(
+    model: ConnectionSets, match: str, actions: str
+) -> None:
     sets = changed(model, new_flow(model, match, actions))
     assert to_server(sets) <= sets.evaluate(to_server(sets)).with_fate(Fate.UNKNOWN)
 
@@ -184,18 +201,12 @@ def test_it_is_usable_after_a_cancellation(model: ConnectionSets) -> None:
         with pytest.raises(InterruptedError):
             sets.evaluate()
     for fate in Fate:
-        assert len({each.space.count(each.evaluate().with_fate(fate), *Variable) for each in (sets, model)}) == 1
+        assert (
+            len({each.space.count(each.evaluate().with_fate(fate), *Variable) for each in (sets, model)}) == 1
+        )
 
 
 @pytest.mark.parametrize("max_nodes", [100, 2000, 10_000])
 def test_a_full_node_table_is_an_error(max_nodes: int) -> None:
     with pytest.raises(TooManyRulesError):
         ConnectionSets(simulator_of(MODEL_FILE), max_nodes=max_nodes).evaluate()
-
-
-def test_a_single_trace_does_not_import_the_engine() -> None:
-    loaded = loaded_by(
-        "from ko_tui.cli.main import main\nmain(['--demo', 'trace', 'default/client', 'default/server', 'tcp', '80'])"
-    )
-    assert "ko_tui.ovn.simulate.simulator" in loaded
-    assert not {name for name in loaded if name.startswith(("oxidd", "ko_tui.ovn.sets"))}

@@ -125,7 +125,7 @@ class Examples:
         peer = cause.facts.get("peer", {})
         if peer.get("name") != end.key or not (cluster.is_past or failed_comparison(cluster)):
             return -1
-        key = cause.cause, cause.facts["direction"], ":" in peer["address"]
+        key = cause.cause and (cause.cause.kind, cause.cause.path), cause.facts["direction"]
         if key not in self._by_rules:
             try:
                 selecting = rules_selecting(cluster, cause)
