@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from functools import cache
 from sys import intern
 
@@ -151,15 +151,6 @@ class FlowTable:
     def flows(self) -> list[CompiledFlow]:
         """Load and return the flows, without those for ARP and neighbour discovery until a packet needs them."""
         return list(map(self._load, self._uuids))
-
-    def flows_where(self, accepts: Callable[[str], object]) -> list[CompiledFlow]:
-        """Return those of ``flows`` whose match is accepted. The others are not kept in memory."""
-        return [self._load(uuid) for uuid in self._uuids if accepts(self._body(uuid).match)]
-
-    def loaded_for(self, state: State) -> dict[str, CompiledFlow]:
-        """Return the loaded flows by UUID, oldest first. The rest of ``flows`` need an address the packet lacks."""
-        self._classifier.load_for(state)
-        return self._loaded
 
     def all_flows(self) -> list[CompiledFlow]:
         """Return all flows, including those for ARP and neighbour discovery."""

@@ -88,8 +88,6 @@ class Scope:
         self.known: Mapping[str, int] | None = None
         """Which bits of a packet's state are known; None: all of them."""
         self.opposite = self
-        self.may_contain: Callable[[str, int], bool] | None = None
-        """Given a key and its value, whether to treat the value as a member of every set and group."""
         self.shared_tests: dict[match.Compare, Test] | None = None
         """The comparisons that name no port, which are compiled once for all datapaths of a database."""
         self._predicates: dict[str, Test] = {}
@@ -250,7 +248,7 @@ def any_of(tests: Iterable[Test]) -> Test:
 def _shared_comparison(term: match.Compare, scope: Scope) -> Test:
     tests = scope.shared_tests
     is_port = not scope.symbols[term.field.name].width
-    if tests is None or is_port or scope.may_contain is not None:
+    if tests is None or is_port:
         return _compile_comparison(term, scope)
     test = tests.get(term)
     if test is None:
@@ -266,10 +264,6 @@ def _compile_comparison(term: match.Compare, scope: Scope) -> Test:
     if location is None:
         return never
     test = _compare_if_known(location, term, scope)
-    if scope.may_contain is not None and any(
-        isinstance(value, match.AddressSet | match.PortGroup) for value in term.values
-    ):
-        test = _or_assumed_member(test, location.key, scope.may_contain)
     if term.field.name in UNMATCHED:
         test = _true_on_nodes(test)
     if symbol.prerequisites:
@@ -301,10 +295,6 @@ def _compare_if_known(location: FieldLocation, term: match.Compare, scope: Scope
         if scope.unknown is None:
             raise
         return _CONSTANT[scope.unknown]
-
-
-def _or_assumed_member(test: Test, key: str, may_contain: Callable[[str, int], bool]) -> Test:
-    return lambda state: may_contain(key, state[key]) or test(state)
 
 
 def _true_on_nodes(test: Test) -> Test:

@@ -78,7 +78,7 @@ class Results(Struct, frozen=True, dict=True):
 
     def only(self, sources: int) -> Results:
         """Return the results of some sources."""
-        return replace(self, pools=[(mask & sources, legs) for mask, legs in self.pools])
+        return replace(self, pools=[(mask & sources, legs) for mask, legs in self.pools if mask & sources])
 
     def with_examples(self, examples: Iterable[Example]) -> Results:
         """Return the results with those of some single sources added or replaced."""
@@ -114,7 +114,9 @@ class Results(Struct, frozen=True, dict=True):
         """Return how many of the sources that cannot connect have each state and reason."""
         counts = Counter[tuple[ReachState, str]]()
         for sources, result in self.by_state:
-            for why, count in () if result.reached else self.only(sources)._reasons(result):
+            if result.reached:
+                continue
+            for why, count in self.only(sources)._reasons(result):
                 counts[result.state, why] += count
         return counts
 
@@ -123,7 +125,7 @@ class Results(Struct, frozen=True, dict=True):
         shown = (*result.missed, *result.unknown, "")[0]
         for sources, legs in self.pools:
             leg = next((leg for leg in legs if leg.backend == shown), legs[0])
-            for mask, example in leg.parts if sources else ():
+            for mask, example in leg.parts:
                 if mask & sources and not example.is_named:
                     yield example.reach.why, (mask & sources).bit_count()
                 elif mask & sources:

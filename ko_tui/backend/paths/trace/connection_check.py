@@ -119,11 +119,10 @@ class ConnectionCheck:
                 return loss
         return None
 
-    def check_backend(self, first: TraceResult | TracePlan, backend: str) -> BackendCheck:
+    def check_backend(self, first: TraceResult, backend: str) -> BackendCheck:
         """Return whether the endpoint ``ADDRESS:PORT`` of a Service responds.
 
-        ``first`` is a trace to the Service, which is used again if its packet went to this endpoint. If OVN is known
-        to balance the packet, its plan is enough.
+        ``first`` is a trace to the Service, which is used again if its packet went to this endpoint.
         """
         try:
             result = self._to_backend(first, backend)
@@ -135,9 +134,7 @@ class ConnectionCheck:
             return BackendCheck(for_any_source(diagnosis.deciding), is_open=True)
         return BackendCheck(problem, is_open=problem is not None and problem.verdict is Verdict.UNKNOWN)
 
-    def _to_backend(self, first: TraceResult | TracePlan, backend: str) -> TraceResult:
-        if isinstance(first, TracePlan):
-            return self.simulate(replace(first, lb_dst=backend))
+    def _to_backend(self, first: TraceResult, backend: str) -> TraceResult:
         if proxied := first.plan.proxied:
             if went_to(first, backend):
                 return first
