@@ -109,16 +109,30 @@ class Examples:
                 other for other in self._roster.members(sources) if _nat_agrees(way, check, source, other)
             )
             receivers = self._roster.bit(way.receiver) or -1
-        for ending in endings:
-            if ending.acl and check.names_rules:
-                if ending.acl.table.is_egress != ending.is_reply:
-                    sources &= self._same_side(source, self._named.by_policy(ending.acl))
-                else:
-                    receivers &= self._same_side(way.receiver, self._named.by_policy(ending.acl))
-        for cause in check.causes if check.names_rules else ():
-            sources &= self._selected_alike(way.tracer.cluster, cause, source)
-            receivers &= self._selected_alike(way.tracer.cluster, cause, way.receiver)
+        sources &= self._routed_alike(source, way.receiver, endings)
+        receivers &= self._routed_alike(way.receiver, source, endings)
+        if check.names_rules:
+            sources &= self._same_side(source, self._peers(endings, at_receiver=True))
+            receivers &= self._same_side(way.receiver, self._peers(endings, at_receiver=False))
+            for cause in check.causes:
+                sources &= self._selected_alike(way.tracer.cluster, cause, source)
+                receivers &= self._selected_alike(way.tracer.cluster, cause, way.receiver)
         return _Shared(sources, receivers, None if is_plain else example)
+
+    def _peers(self, endings: Endings, *, at_receiver: bool) -> Iterator[int]:
+        """Yield the peers in the policies that drop the packets at one end."""
+        for ending in endings:
+            if ending.acl and (ending.acl.table.is_egress != ending.is_reply) == at_receiver:
+                yield from self._named.by_policy(ending.acl)
+
+    def _routed_alike(self, end: Endpoint, other: Endpoint, endings: Endings) -> int:
+        """Return the senders that the ``other`` end, if it has routes of its own, reaches as it does an ``end``."""
+        on_switch = self._roster.on_switch
+        if any(ending.acl for ending in endings):
+            return self._same_side(
+                end, [on_switch.get(other.switch, 0)] if other.kind == "attachment" else []
+            )
+        return on_switch[end.switch] if other.kind in ("attachment", "node") and self._roster.bit(end) else -1
 
     def _selected_alike(self, cluster: Cluster, cause: Finding, end: Endpoint) -> int:
         """Return the senders that the same rules select as a peer, unless the address sets are known to show that."""
