@@ -109,6 +109,7 @@ class Examples:
                 other for other in self._roster.members(sources) if _nat_agrees(way, check, source, other)
             )
             receivers = self._roster.bit(way.receiver) or -1
+        sources &= self._same_side(source, self._other_receivers(way, check))
         sources &= self._routed_alike(source, way.receiver, endings)
         receivers &= self._routed_alike(way.receiver, source, endings)
         if check.names_rules:
@@ -118,6 +119,18 @@ class Examples:
                 sources &= self._selected_alike(way.tracer.cluster, cause, source)
                 receivers &= self._selected_alike(way.tracer.cluster, cause, way.receiver)
         return _Shared(sources, receivers, None if is_plain else example)
+
+    def _other_receivers(self, way: Way, check: ConnectionCheck) -> Iterator[int]:
+        """Yield the pod that gets a request by a route or NAT. The sets do not cover its connection to itself."""
+        for step in check.steps[0][-1:] if check.steps else ():
+            port = step.datapath.ports.get(step.state["outport"])
+            if (
+                port
+                and not port.type
+                and port.name != way.receiver.lsp
+                and not port.name.startswith(NODE_PORT)
+            ):
+                yield self._roster.mask(each for each in self._roster.senders if each.lsp == port.name)
 
     def _peers(self, endings: Endings, *, at_receiver: bool) -> Iterator[int]:
         """Yield the peers in the policies that drop the packets at one end."""
