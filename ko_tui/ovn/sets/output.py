@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ko_tui.ovn.sets.endings import Fate
 from ko_tui.ovn.sets.fields import CHASSIS, DATAPATH, FLAGS, INPORT, LOOPBACK, OUTPORT
+from ko_tui.ovn.sets.network import Network
 from ko_tui.ovn.sets.space import PacketSet
 from ko_tui.ovn.sets.traffic import Traffic
 from ko_tui.ovn.simulate.network import NetworkWalker
@@ -18,7 +19,7 @@ def enter_egress(traffic: Traffic, packets: PacketSet) -> PacketSet:
     outports = fields.value(OUTPORT, packets)
     inports = fields.value(INPORT, packets)
     returning = []
-    for number, part in outports.split(number for number, port in ports.items() if port.type).items():
+    for number, part in outports.split(_ports_for_many(traffic.network)).items():
         port = ports[number]
         if port.type in ("chassisredirect", "l3gateway"):
             traffic.indirect |= part
@@ -31,6 +32,18 @@ def enter_egress(traffic: Traffic, packets: PacketSet) -> PacketSet:
     fields.clear(packets, NetworkWalker.cleared)
     traffic.at_client |= fields.same(traffic.first, [(OUTPORT, INPORT)], packets & traffic.replies)
     return packets - omitted
+
+
+def _ports_for_many(network: Network) -> set[int]:
+    """Return the ports that get packets for other addresses than their own, and so may get back what they send."""
+    names = []
+    for datapath in network.datapaths.values():
+        names += [group.ports[0].name for group in datapath.groups if len(group.ports) == 1]
+        names += [datapath.ports[key].name for key in datapath.fdb.values() if key in datapath.ports]
+    return {
+        *map(network.port_number, names),
+        *(number for number, port in network.ports.items() if port.type),
+    }
 
 
 def _resolve_groups(traffic: Traffic, packets: PacketSet) -> PacketSet:

@@ -82,11 +82,12 @@ def _broken_binding(check: SetCheck, member: Connection) -> str:
 
 
 def _sendable(ovn: DataPlane, sets: ConnectionSets) -> PacketSet:
-    """Return the connections from ports with an interface, without SCTP and DHCP, which have no frames here."""
+    """Return the connections between ports with an interface, without SCTP and DHCP, which have no frames here."""
     senders = sets.from_senders(n for n, sender in enumerate(sets.hosts.senders) if sender.port in ovn.wires)
     protocols = sets.space.union(map(sets.on, (Protocol.TCP, Protocol.UDP, Protocol.ICMP)))
     clients = sets.space.between(Variable.SOURCE_PORT, 1024, MAX_PORT)
-    return (sets.valid & senders & protocols & clients) - sets.stacks.unresolved
+    to_containers = sets.reaching(ovn.parents, sets.valid)
+    return (sets.valid & senders & protocols & clients) - sets.stacks.unresolved - to_containers
 
 
 def _compare(ovn: DataPlane, check: SetCheck, member: Connection, tally: Tally) -> str:
@@ -118,8 +119,6 @@ def _compare(ovn: DataPlane, check: SetCheck, member: Connection, tally: Tally) 
 
 
 def _send(ovn: DataPlane, port: str, packet: State) -> Seen:
-    if port not in ovn.wires:
-        return Seen(Fate.UNKNOWN)
     frames = ovn.send(port, packet, tag := next(_TAGS))
     real = fate(packet, tag, frames, port)
     if real.kind not in ("delivered", "replied"):
