@@ -43,7 +43,7 @@ def measure(lab: BigLab, terminal: Pty) -> None:
     terminal.wait(blocks, 5 * MINUTE)
     keep_reading(terminal, 2.5 * MINUTE)  # the first pass, and the pause after it
     cpu = terminal.cpu()
-    lab.delete("NetworkPolicy", policy.name, policy.namespace.name)
+    lab.server.store.delete(lab.server.catalogue.of("NetworkPolicy"), policy.namespace.name, policy.name)
     lab.cluster.nbctl("--wait=sb", "pg-del", dotted(f"{policy.name}.{policy.namespace.name}"))
     delays = key_delays(terminal, blocks)
     at_most("policy_change.cpu", terminal.cpu() - cpu, 2)

@@ -146,7 +146,7 @@ class Classifier(Generic[FlowT]):
         (bucket,) = self._by_priority[0].buckets.values()
         return bucket[0] if len(bucket) == 1 else None
 
-    def load_for(self, state: State) -> None:
+    def _load_for(self, state: State) -> None:
         """Load and index the flows that wait for an address of this packet."""
         for (key, mask), waiting in self._waiting.items():
             if state[key] & mask in waiting:
@@ -155,7 +155,7 @@ class Classifier(Generic[FlowT]):
     def matching(self, state: State, only: Callable[[FlowT], bool] | None = None) -> Sequence[FlowT]:
         """Return the matching flows of the highest priority, in no particular order. ``only`` limits the flows."""
         if self._waiting:
-            self.load_for(state)
+            self._load_for(state)
         if self._only_flow is not None and only is None:
             return (self._only_flow,) if self._only_flow.matches(state) else ()
         best: list[FlowT] = []

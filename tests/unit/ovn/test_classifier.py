@@ -140,5 +140,7 @@ def test_a_flow_for_one_address_is_loaded_when_a_packet_has_it() -> None:
     )
     stage = FlowIndex(simulator("25.03.3").southbound).stage(step.datapath, step.pipeline, step.table)
     assert step.flow is not None
-    assert step.flow.uuid not in stage.loaded_for(step.state | {"eth.dst": 2})
-    assert step.flow.uuid in stage.loaded_for(step.state)
+    stage.matching(step.state | {"eth.dst": 2})
+    assert step.flow.uuid not in stage._loaded
+    stage.matching(step.state)
+    assert step.flow.uuid in stage._loaded
