@@ -22,6 +22,7 @@ Backends = tuple[str, ...]
 """``ADDRESS:PORT`` for each value of the variable BACKEND. The last one has all further values."""
 _DECIDER = Bits("deciding flow")
 _ROUTE = Bits("route")
+SNAT_ADDRESS = Bits("SNAT address", 0, 128)
 
 
 class Traffic:
@@ -35,6 +36,7 @@ class Traffic:
     ) -> None:
         self.network = network
         self.fields = fields
+        self.first = fields.copy()
         self.space = space = fields.space
         self.endings = endings
         self.backends = backends
@@ -45,6 +47,7 @@ class Traffic:
         self.way_back = list(zip(key, reversed(key), strict=True))
         self.alive = space.all
         self.replies = space.none
+        self.at_client = space.none  # the replies whose output port is that of their client
         self.indirect = space.none
         self.is_hairpin = False
         self._chosen = defaultdict[Variable, PacketSet](lambda: space.none)
@@ -93,8 +96,10 @@ class Traffic:
 
     def end_as(self, ending: Ending, packets: PacketSet, fields: Fields) -> None:
         """Record an ending with the details that ``fields`` have."""
-        if not packets:
-            return
+        for snat, part in fields.value(SNAT_ADDRESS, packets).split().items():
+            self._end_by_flow(replace(ending, snat=snat), part, fields)
+
+    def _end_by_flow(self, ending: Ending, packets: PacketSet, fields: Fields) -> None:
         deciders = fields.value(_DECIDER, packets)
         for layer in deciders.layers:
             cases: list[tuple[Ending, PacketSet]] = []
