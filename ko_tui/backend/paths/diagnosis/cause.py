@@ -6,7 +6,7 @@ ovn-northd(8) for the router tables of routes and policies.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from enum import Enum, auto
 from functools import partial
 
@@ -15,6 +15,7 @@ from msgspec.structs import asdict, replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.policies import SecurityGroup
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
@@ -49,6 +50,7 @@ from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import packet_at
@@ -395,6 +397,29 @@ class _CauseSearch(Struct, frozen=True):
             route.match for route in vpc.spec.policy_routes
         }
         return reference if in_spec & {row.name, stage.match} else replace(row, owner=None)
+
+
+def rules_selecting(cluster: Cluster, cause: Finding) -> Callable[[Endpoint], Hashable] | None:
+    """Return a function for which rules of a cause's policy select an endpoint as their peer. Raises KoError.
+
+    Peers with equal values get the same title, apart from their names. Returns None if all peers do.
+    """
+    if cause.cause is None or cause.key not in ("network_policy", "cluster_policy", "security_group"):
+        return None
+    direction = cause.facts["direction"]
+    family = 6 if ":" in cause.facts["peer"]["address"] else 4
+    if cause.key == "security_group":
+        items = cluster.source.list(SecurityGroup.resource).items
+        rules = [rule for item in items for rule in decode_policy("SecurityGroup", item).rules(direction)]
+        remotes = sorted({network.cidr for rule in rules for network in rule.networks})
+        return lambda endpoint: tuple(in_networks(endpoint.ip(family), remote) for remote in remotes)
+    policy_rules = _policy(cluster, cause.cause).rules(direction)
+
+    def selecting(endpoint: Endpoint) -> Hashable:
+        peer = _with_labels(cluster, Peer(address=endpoint.ip(family)), endpoint, CauseDetail.RULE)
+        return tuple(rule.selects_peer(peer, partial(cluster.objects, NODES)) for rule in policy_rules)
+
+    return selecting
 
 
 def _with_labels(cluster: Cluster, peer: Peer, owner: Endpoint, detail: CauseDetail) -> Peer:
