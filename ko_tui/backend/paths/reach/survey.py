@@ -170,7 +170,7 @@ class Survey:
         )
         if own:
             endings = self._hairpin(values, own)
-            traits = way.traits if endings == (Ending(Fate.DELIVERED),) else way.tracer.target
+            traits = way.traits if endings == (Ending(Fate.DELIVERED),) else (way.traits, way.tracer.target)
             parts += examples.parts(way._replace(traits=("hairpin", traits)), [(endings, own)])
         return Leg(way.receiver, way.backend, parts)
 
