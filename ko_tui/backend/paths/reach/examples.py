@@ -165,7 +165,7 @@ class Examples:
         """Return the senders that can take the place of one end of a traced connection; 0 if it is not one."""
         roster = self._roster
         bit = roster.bit(end)
-        if not bit or _is_unique(endings, check) or example.reach.cause_is_named_like(end):
+        if not bit or _is_unique(endings, check) or _is_named_by_rule(end, endings, example.reach):
             return bit
         if end.kind == "node" and check.traces_reply:  # its own routes decide whether its packets enter OVN
             return bit
@@ -206,6 +206,15 @@ def _is_unique(endings: Endings, check: ConnectionCheck) -> bool:
         return True
     is_unsent = any(end.fate is Fate.UNRESOLVED and not (end.flow or end.is_reply) for end in endings)
     return (is_unsent and bool(check.steps)) or any(ending.fate is Fate.UNKNOWN for ending in endings)
+
+
+def _is_named_by_rule(end: Endpoint, endings: Endings, reach: Reach) -> bool:
+    """Return whether a reason may quote a rule that has an end's name or address, which must not be replaced."""
+    matches = " ".join(
+        ending.flow.match if ending.flow and ending.flow.is_rule else ending.route.match for ending in endings
+    )
+    is_quoted = any(name in matches and name in reach.why for name in (end.lsp, end.mac, *end.ips) if name)
+    return is_quoted or reach.cause_is_named_like(end)
 
 
 def _nat_agrees(way: Way, check: ConnectionCheck, traced: Endpoint, source: Endpoint) -> bool:
