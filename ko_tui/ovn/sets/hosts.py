@@ -55,12 +55,12 @@ class Hosts(NamedTuple):
             for name, mac, addresses in addressed
             if (peer := ports[name].peer) and ports[name].datapath.kind == "router"
         }
-        senders = [
-            Sender(name, mac, addresses, links.get(ports[name].datapath, Link()))
-            for name, mac, addresses in addressed
-            if not ports[name].type
-        ]
-        senders.sort(key=lambda sender: (sender.link, sender.port.split(".")[::-1]))
+        by_port: dict[str, Sender] = {}
+        for name, mac, addresses in addressed:
+            if not ports[name].type:
+                first = by_port.get(name, Sender(name, mac, (), links.get(ports[name].datapath, Link())))
+                by_port[name] = first._replace(addresses=first.addresses + addresses)
+        senders = sorted(by_port.values(), key=lambda sender: (sender.link, sender.port.split(".")[::-1]))
         vips = (balancer.vip.text for balancer in load_balancers(southbound) if balancer.vip.family == family)
         own = (address for sender in senders for address in sender.addresses)
         return cls(family, senders, list(dict.fromkeys((*own, *vips))))

@@ -84,7 +84,9 @@ class Stacks:
                     map(address_number, addresses), parse_mac(mac) or 0
                 )
         for number, own in self._addresses.items():
-            neighbours[network.ports[number].datapath.tunnel_key] |= dict.fromkeys(own, self._macs[number])
+            known = neighbours[network.ports[number].datapath.tunnel_key]
+            unlisted = (address for address in own if address not in known)
+            known |= dict.fromkeys((own[0], *unlisted), self._macs[number])
         return neighbours
 
     def _write_senders(self, network: Network, senders: dict[int, Sender]) -> None:
