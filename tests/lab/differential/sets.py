@@ -38,6 +38,7 @@ _NOT_MODELLED = {
     "ct_mark": "connections",
     "ct.": "connections",
     "flags.": "flags",
+    "ip.dscp": "dscp",
 }
 """What ovn-trace lacks, by the text of a match that needs it."""
 
@@ -160,6 +161,10 @@ def _against_ovn_trace(check: SetCheck, member: Connection, traced: Traced, tall
 
 def _known_fault(check: SetCheck, member: Connection, twin: Simulation) -> str:
     """Return why ovn-trace differs from the simulated network with the same choices; "" if that is not known."""
+    last = twin.steps[-1]
+    port = last.datapath.ports.get(last.state["inport" if last.pipeline == "ingress" else "outport"])
+    if last.visited.name.endswith("apply_port_sec") and port and port.type and not twin.tree().outputs:
+        return "port_security"  # the nodes check only pods and VMs
     candidates = []
     for choice in with_any_choice(check.sets, member):
         check.exchange(choice, simulated := Simulated(check.simulator, choice), Extent.REQUESTS)
