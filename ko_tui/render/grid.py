@@ -14,6 +14,7 @@ from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, fail
 from ko_tui.backend.paths.reach.result import Reach, ReachState
 from ko_tui.i18n import N_, english, plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, spaced, warnings
+from ko_tui.render.open_ports import open_ports_lines
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.reach import reach_groups, reach_lines, reach_reason, reach_state, state_word
 from ko_tui.util.escaping import visible
@@ -41,7 +42,9 @@ _MAX_REASONS = 3
 
 
 def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable[Block]:
-    """Render the result of ``reach``: the sources of one destination, or the grid."""
+    """Render the result of ``reach``: open ports, the sources of one destination, or the grid."""
+    if result.open:
+        return open_ports_lines(result.open, lists_all=query.all)
     if query.words:
         max_names = len(result.sources) if query.all else _MAX_NAMED_SOURCES
         return [*reach_lines(result.sources, max_names), *_trace_advice(result, query, page)]

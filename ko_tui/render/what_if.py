@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.render.connectivity import connectivity_lines, unreadable_text
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines
+from ko_tui.render.port_ranges import ports_text
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -23,7 +24,6 @@ _ONE_DESTINATION = {
     "lost": N_("can no longer reach {name} ({traffic})"),
     "gained": N_("can now reach {name} ({traffic})"),
 }
-_MAX_PORT = 65535
 _SIGNS: dict[str, tuple[str, Tone]] = {"lost": ("-", "bad"), "gained": ("+", "good"), "moved": ("~", "warn")}
 
 
@@ -310,42 +310,8 @@ def traffic_text(ranges: Sequence[PortRange], source: Endpoint, destination: End
     by_family: dict[int, list[PortRange]] = {}
     for ports in sorted(ranges):
         by_family.setdefault(ports.family, []).append(ports)
-    texts = {family: _ports_text(family_ranges) for family, family_ranges in by_family.items()}
+    texts = {family: ports_text(family_ranges) for family, family_ranges in by_family.items()}
     shared_families = {family for family in (4, 6) if source.ip(family) and destination.ip(family)}
     if len(set(texts.values())) == 1 and texts.keys() == shared_families:
         return next(iter(texts.values()))
     return join("; ", [join(": ", (f"IPv{family}", text)) for family, text in texts.items()])
-
-
-def _ports_text(ranges: Sequence[PortRange]) -> str:
-    """Return the sorted ranges of one family, or their complement if that is shorter."""
-    included = [_range_text(ports.protocol, ports.low, ports.high) for ports in ranges]
-    if all(ports.protocol == "tcp" and ports.low == ports.high for ports in ranges):
-        return ", ".join(included)
-    excluded = [*_gaps(ranges, "tcp"), *_gaps(ranges, "udp"), *_gaps(ranges, "sctp")]
-    if all(ports.protocol != "icmp" for ports in ranges):
-        excluded.append("ICMP")
-    if not excluded:
-        return tr("all traffic")
-    if len(excluded) < len(included):
-        return tr("all traffic except {ports}", ports=excluded)
-    return ", ".join(included)
-
-
-def _gaps(ranges: Sequence[PortRange], protocol: str) -> Iterator[str]:
-    """Yield the ports of a protocol that the sorted ranges do not cover."""
-    next_port = 1
-    for ports in ranges:
-        if ports.protocol == protocol:
-            if next_port < ports.low:
-                yield _range_text(protocol, next_port, ports.low - 1)
-            next_port = ports.high + 1
-    if next_port <= _MAX_PORT:
-        yield _range_text(protocol, next_port, _MAX_PORT)
-
-
-def _range_text(protocol: str, low: int, high: int) -> str:
-    name = protocol.upper()
-    if protocol == "icmp" or (low, high) == (1, _MAX_PORT):
-        return name
-    return f"{name} {low}" if low == high else f"{name} {low}-{high}"

@@ -119,7 +119,10 @@ def _screen_words(mode: str, name: str, words: str, given: GivenWords) -> str:
 def open_reach(screen: CommandHost, given: GivenWords) -> None:
     """Open the sources that reach ``DESTINATION [PROTOCOL] [PORT]``, or the table of Services. Raises UsageError."""
     if not given.rest:
-        screen.app.push_screen(make_screen("reach", str(given)))
+        is_table = given.options.keys() & {"--to", "--by"} or "--from" not in given.options
+        screen.app.push_screen(
+            make_screen("reach", str(given)) if is_table else make_screen("open ports", None, given)
+        )
         return
     if option := min(given.options.keys() & {"--to", "--by"}, default=""):
         raise UsageError(
@@ -127,4 +130,5 @@ def open_reach(screen: CommandHost, given: GivenWords) -> None:
         )
     default = screen.session.default_namespace if screen.session is not None else "default"
     request = parse_words(["everybody", *given.rest.split()], namespace=given.value("-n") or default)
-    screen.app.push_screen(make_screen("reached", check_request(request), given=given))
+    name = "open ports" if request.is_for_all_ports else "reached"
+    screen.app.push_screen(make_screen(name, check_request(request), given=given))

@@ -37,6 +37,7 @@ _SCREENS = _MODE_SCREENS | {
     "history": "history.connection:HistoryScreen",
     "status tables": "status.tables:StatusTablesScreen",
     "pod groups": "inventory.pod_groups:PodGroupsScreen",
+    "open ports": "reach.open_ports:OpenPortsScreen",
     "reached": "reach.sources:ReachScreen",
     "network tests": "reach.network_tests:NetworkTestsScreen",
     "flows": "flows.logical:FlowsScreen",

@@ -12,7 +12,7 @@ from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, parse_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
 from ko_tui.ovn.sets.changes import changed_flows, has_same_topology, keep_unchanged_tables
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
-from ko_tui.ovn.sets.fields import OUTPORT
+from ko_tui.ovn.sets.fields import INPORT, OUTPORT
 from ko_tui.ovn.sets.hosts import Hosts, address_number
 from ko_tui.ovn.sets.labels import Labels, Numbering
 from ko_tui.ovn.sets.network import Network
@@ -174,7 +174,16 @@ class ConnectionSets:
             for arrival in self.evaluate(connections, extent).arrivals
         )
 
-    def example(self, connections: PacketSet, near: Mapping[Variable, int] = {}) -> Connection | None:
+    def returning(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> PacketSet:
+        """Return the connections whose request is sent back to its sender, even if an ACL drops it."""
+        return connections & self.space.union(
+            arrival.fields.same(self.stacks.first, [(OUTPORT, INPORT)], arrival.packets & connections)
+            for arrival in self.evaluate(connections, extent).arrivals
+        )
+
+    def example(
+        self, connections: PacketSet, near: Mapping[Variable, int] = {}, extent: Extent = Extent.REPLIES
+    ) -> Connection | None:
         """Return a valid member of a set, if possible with the bits of ``near`` or usual values; else None."""
         if not (connections := connections & self.valid):
             return None
@@ -189,7 +198,7 @@ class ConnectionSets:
         point = self.space.point(values)
         outside = str((IPv4Address if hosts.family == 4 else IPv6Address)(values[Variable.OUTSIDE]))
         sender = hosts.senders[values[Variable.SENDER]]
-        backends = next(iter(self.evaluate(point).backends.of(point)), ("",))
+        backends = next(iter(self.evaluate(point, extent).backends.of(point)), ("",))
         return Connection(
             values[Variable.SENDER],
             outside if sender.is_outside else sender.addresses[0],

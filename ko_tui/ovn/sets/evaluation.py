@@ -65,7 +65,7 @@ class Evaluation(Struct, frozen=True):
             self.endings.within(~packets),
             self.backends.within(~packets),
             self.contested - packets,
-            [arrival._replace(alive=arrival.alive - packets) for arrival in self.arrivals],
+            [arrival._replace(packets=arrival.packets - packets) for arrival in self.arrivals],
             [visit._replace(alive=visit.alive - packets) for visit in self.visits],
         )
 

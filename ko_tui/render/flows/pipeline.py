@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -24,6 +25,7 @@ from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.render.flows.logical import logical_flow_lines, priority_label
 from ko_tui.render.flows.match_summary import match_conditions
 from ko_tui.render.flows.rows import Condition, RuleRow, TableRows
+from ko_tui.render.flows.rule_use import rule_use_lines
 from ko_tui.render.flows.tables import dotted
 from ko_tui.render.folding import folded
 from ko_tui.render.glyphs import glyphs
@@ -32,6 +34,11 @@ from ko_tui.render.lines import Line, Tone, section, text_lines
 from ko_tui.render.trace.stage_card import flow_card
 from ko_tui.util.regex import regex
 
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.reach.rule_use import RuleUse
+
+_COLUMNS_PER_NAME = 40
+_MAX_NAMES = 50
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
 _REPLY_MAC = regex(r"\b(?:arp\.sha|nd\.tll) = ([\da-f:]{17});")
 _ACL_VERDICTS = ("allowed", "denied", "rejected", "passed")
@@ -44,10 +51,11 @@ def flows_of(twins: Twins) -> list[Flow]:
 
 
 class LogicalRules(Struct):
-    """The RuleRenderer for the logical flows of ``pipelines``. ``owners`` grows as objects are looked up."""
+    """The RuleRenderer for the logical flows of ``pipelines``. ``owners`` and ``uses`` grow as they are found."""
 
     pipelines: Pipelines = field(default_factory=Pipelines)
     owners: FlowOwners = field(default_factory=FlowOwners)
+    uses: dict[Twins, RuleUse] = field(default_factory=dict)
 
     def rows(self, table: RuleTable[Twins]) -> TableRows[Twins]:
         return TableRows(table.groups, self.row)
@@ -94,7 +102,12 @@ class LogicalRules(Struct):
         stage = self._stage(flow)
         if owner := self.owners.of(flow):
             stage.objects = [owner]
-        return flow_card(stage, width, height, marked)
+        use = folded(self._use_lines(twins, max(1, width // _COLUMNS_PER_NAME)), width)
+        return [*use, *flow_card(stage, width, max(1, height - len(use)), marked)]
+
+    def _use_lines(self, twins: Twins, most: int) -> list[Line]:
+        use = self.uses.get(twins)
+        return rule_use_lines(use, most) if use else []
 
     def references(self, twins: Twins) -> list[str]:
         flow = self._taken_first(twins)[0]
@@ -113,7 +126,11 @@ class LogicalRules(Struct):
         twin_lines = []
         for twin in others:
             twin_lines += [code_line(twin.match, "match"), code_line(twin.actions, "actions")]
-        return [*lines, *section(tr("Other flows of this rule"), twin_lines)]
+        return [
+            *lines,
+            *section(tr("Connections"), self._use_lines(twins, _MAX_NAMES)),
+            *section(tr("Other flows of this rule"), twin_lines),
+        ]
 
     def _taken_first(self, twins: Twins) -> list[Flow]:
         return sorted(flows_of(twins), key=lambda flow: flow.uuid not in self.pipelines.taken)

@@ -126,6 +126,7 @@ class GridScreen(BaseScreen):
         query = ReachQuery(
             sources=self.sources,
             to=self.given.value("--to"),
+            by=self.grouping,
             all_nodes="--all-nodes" in self.given.options,
             namespace=self.given.value("-n"),
         )

@@ -9,6 +9,7 @@ from typing import Annotated, Literal
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.access.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.progress import step
@@ -29,9 +30,11 @@ from ko_tui.backend.paths.reach.grid import (
     reach_grid,
     summarize_grid,
 )
-from ko_tui.backend.paths.reach.policy_rows import failed_comparison
+from ko_tui.backend.paths.reach.openings import OpenPorts
+from ko_tui.backend.paths.reach.policy_rows import failed_comparison, policy_findings
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.result import Reach, ReachState
+from ko_tui.backend.paths.reach.selection import workload_key
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
@@ -44,6 +47,7 @@ class ReachResult(Result, frozen=True):
 
     For one destination, ``ok`` is whether all sources can connect, and there is a finding for each reason why some
     cannot. For the grid, ``ok`` is True if every cell is known, and the nodes of all endpoints were queried.
+    For all ports, the result is in ``open``, and ``ok`` is True if all of it is known.
     """
 
     not_in_json = ("columns", "grouping")
@@ -53,6 +57,7 @@ class ReachResult(Result, frozen=True):
     columns: Sequence[GridColumn] = ()
     grouping: Grouping = "namespace"
     scope: Scope = "ovn"
+    open: OpenPorts | None = None
 
     @property
     def services(self) -> list[ServiceSummary]:
@@ -63,7 +68,9 @@ class ReachQuery(Query[ReachResult], frozen=True):
     """Trace the same packet from every pod, VM and node, and show which sources cannot connect, and why. For a
     Service every endpoint is tried. Exit status 0: all sources can connect; 1: some cannot; 3: some are unknown.
     Sources marked n/a, such as those in a separate VPC, count only if there are no others.
-    Without a destination: a table of all Services and how many pods of each namespace can connect. It exits
+    For a pod, VM or node without a protocol and port: all open ports, and for whom. With only --from, for one pod or
+    workload: all that it can connect to; add --by pod for the table of Services.
+    Without a destination: a table of all Services and how many pods of each namespace can connect. These exit
     with 0 unless something is unknown.
     """
 
@@ -96,14 +103,72 @@ class ReachQuery(Query[ReachResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
         nodes = NodeLimit(cluster, None if self.all_nodes else MAX_NODES)
         trace = self._to_destination if self.words or self.request else self._to_services
-        with frontend.interruptible(tr("stopping; results so far:")):
-            result = trace(cluster, nodes, cancel, frontend)
+        if subject := self.subject(cluster, frontend):
+            result = self._on_all_ports(cluster, subject, frontend)
+        else:
+            with frontend.interruptible(tr("stopping; results so far:")):
+                result = trace(cluster, nodes, cancel, frontend)
         uncompared = [] if cancel.cancelled else failed_comparison(cluster)
         unlisted = inventory_findings(cluster.inventory()) if cluster.live else []
         for note in (*nodes.notes, *(finding.title for finding in (*uncompared, *unlisted))):
             frontend.note(note)
         findings = [*result.findings, *nodes.findings, *uncompared, *unlisted]
         return replace(result, ok=None if result.ok and unlisted else result.ok, findings=findings)
+
+    def subject(self, cluster: Cluster, frontend: Frontend) -> Endpoint | None:
+        """Return the endpoint whose open ports are requested; None for any other question. Raises KoError."""
+        if not (self.words or self.request):
+            is_table = self.to or self.by or self.csv or not self.sources
+            return None if is_table else self._only_source(cluster, frontend)
+        request = self.request or replace(self._request(), namespace=cluster.default_namespace)
+        if not request.is_for_all_ports:
+            return None
+        request = with_chosen_pods(cluster, request, frontend)
+        destination = find_destination(cluster, request.destination, request.namespace)
+        has_address = destination.ip(request.family) if request.family else destination.ips
+        return destination if has_own_port(destination) and has_address else None
+
+    def _only_source(self, cluster: Cluster, frontend: Frontend) -> Endpoint | None:
+        is_source = pod_filter(cluster, self.sources, self._namespace(cluster), self.selector)
+        nics = [
+            nic
+            for nic in filter(is_source, cluster.inventory().endpoints)
+            if has_own_port(nic) and nic.kind != "node"
+        ]
+        pods = [nic for nic in nics if self.sources in (nic.key, nic.short_key)] or nics
+        if len(set(map(workload_key, pods))) != 1:
+            return None
+        if (count := len({pod.name for pod in pods})) > 1:
+            frontend.note(
+                tr("{name} has {count} pods; using {pod}.", name=self.sources, count=count, pod=pods[0].key)
+            )
+        return pods[0]
+
+    def _on_all_ports(self, cluster: Cluster, subject: Endpoint, frontend: Frontend) -> ReachResult:
+        from ko_tui.backend.paths.reach.open_ports import open_from, open_to  # loads the engine
+
+        findings = policy_findings(cluster, subject)
+        if self.words or self.request:
+            is_source = (
+                pod_filter(cluster, self.sources, "", self.selector)
+                if self.sources or self.selector
+                else None
+            )
+            ports = open_to(cluster, subject, is_source, (self.request or self._request()).family)
+        else:
+            ports = open_from(cluster, subject)
+        for finding in findings:
+            frontend.note(finding.title)
+        if subject.attached:
+            frontend.note(
+                tr(
+                    "its other NICs are not included: {names}",
+                    names=[nic.short_key for nic in subject.attached],
+                )
+            )
+        return ReachResult(
+            open=ports, ok=True if ports.is_known and not findings else None, findings=findings
+        )
 
     def _namespace(self, cluster: Cluster) -> str:
         return cluster.options.namespace if self.namespace is None else self.namespace

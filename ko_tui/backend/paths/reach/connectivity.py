@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import math
+import shlex
 import time
 import weakref
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cached_property
 from pathlib import Path
@@ -17,6 +18,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.progress import raise_if_cancelled
 from ko_tui.backend.access.source import Cancel, NotFoundError
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.names.lookup import find_destination, service_ports
@@ -30,12 +32,13 @@ from ko_tui.backend.paths.reach.connectivity_file import (
     ConnectivityTest,
     InvalidTestsError,
     format_destination,
+    parse_all_ports,
     parse_destination,
     read_tests,
 )
 from ko_tui.backend.paths.reach.reachability import OnProgress, Reachability, ignore_progress
 from ko_tui.backend.paths.reach.result import Reach
-from ko_tui.backend.paths.reach.selection import EndpointSelector, Specificity
+from ko_tui.backend.paths.reach.selection import EndpointSelector, SelectedEndpoints, Specificity
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request
@@ -49,15 +52,26 @@ _MAX_EXPLAINED = 50  # for each destination, the wrongly allowed sources whose r
 
 
 class CheckedPath(Struct, frozen=True):
-    """A path that is unknown or not as expected. ``request`` traces it, and ``allowed`` is the expectation."""
+    """A path that is unknown or not as expected. ``request`` traces it, and ``allowed`` is the expectation.
 
-    not_in_json = ("request", "allowed", "reach")
-    also_in_json = ("source", "destination", "expected", "reached", "missed")
+    ``all_ports`` is the destination of a test of all ports, where a path is all that one source sends.
+    """
+
+    not_in_json = ("request", "allowed", "reach", "all_ports")
+    also_in_json = ("source", "destination", "expected", "reached", "missed", "trace")
 
     request: TraceRequest
     allowed: bool
     reach: Reach
     why: str = ""
+    all_ports: str = ""
+
+    @property
+    def trace(self) -> str:
+        """The command that traces one packet of the path."""
+        return shlex.join(
+            ["ko-tui", "trace", *(word for word in shlex.split(self.request.line()) if word != "->")]
+        )
 
     @property
     def source(self) -> str:
@@ -66,7 +80,7 @@ class CheckedPath(Struct, frozen=True):
     @property
     def destination(self) -> str:
         """The destination with protocol and port: ``svc/prod/api tcp 80``."""
-        return format_destination(self.request)
+        return self.all_ports or format_destination(self.request)
 
     @property
     def expected(self) -> str:
@@ -175,7 +189,7 @@ class _Checker:
 
     def check_paths(self, test: ConnectivityTest) -> ConnectivityResult:
         """Compare the paths of a test with its expectations, and explain those that differ. Raises KoError kinds."""
-        expectations = _expectations(self._selector, test)
+        expectations = _expectations(self._selector.select, test)
         count = 0
         left = 0
         wrong: list[CheckedPath] = []
@@ -186,6 +200,12 @@ class _Checker:
             count += len(results)
             left += sum(allowed and reach.key == "leaves" for reach, allowed in results)
             wrong += self._wrong_paths(request, results)
+        for text in test.to:
+            if parse_all_ports(text)[0]:
+                result = self._check_isolation(test, text)
+                count += result.paths
+                left += result.left
+                wrong += (*result.broken, *result.unknown)
         if not count:
             raise InvalidTestsError(
                 tr(
@@ -197,6 +217,25 @@ class _Checker:
             )
         unknown, broken = _partition_unknown(wrong)
         return ConnectivityResult(test, count, broken, unknown, left=left)
+
+    def _check_isolation(self, test: ConnectivityTest, text: str) -> ConnectivityResult:
+        from ko_tui.backend.paths.reach.isolation import check_isolation  # loads the engine
+
+        raise_if_cancelled(self._cancel)
+        roster = self._reachability.roster
+        name, family = parse_all_ports(text)
+        with _errors_at(test, "to", text):
+            receivers = sum(map(roster.bit, self._selector.select_nics(name).endpoints))
+        receivers &= roster.with_family.get(family, roster.all)
+        if not receivers:
+            return ConnectivityResult(test)
+        sources = sum(roster.bit(entry.source) for entry in _expectations(self._selector.select_nics, test))
+        if receivers.bit_count() == 1:
+            sources &= ~receivers
+        isolation = check_isolation(self._cluster, roster, sources, receivers, family)
+        paths = [CheckedPath(request, False, reach, reach.why, text) for reach, request in isolation.leaks]
+        unknown, broken = _partition_unknown(paths)
+        return ConnectivityResult(test, sources.bit_count(), broken, unknown, left=isolation.left)
 
     def _trace(self, request: TraceRequest, expectations: Sequence[_Expectation]) -> list[tuple[Reach, bool]]:
         """Return the result of each source, and whether it must connect."""
@@ -314,10 +353,10 @@ def _errors_at(test: ConnectivityTest, key: str, text: str) -> Iterator[None]:
         raise type(error)(what, error.next_step) from error
 
 
-def _expectations(selector: EndpointSelector, test: ConnectivityTest) -> list[_Expectation]:
+def _expectations(select: Callable[[str], SelectedEndpoints], test: ConnectivityTest) -> list[_Expectation]:
     """Return the sources that are allowed or denied. The most specific entry that selects a source decides."""
     deciding: dict[str, _Expectation] = {}
-    for new in _selected_sources(selector, test):
+    for new in _selected_sources(select, test):
         old = deciding.get(new.source.key)
         if old is None or old.specificity < new.specificity:
             deciding[new.source.key] = new
@@ -337,11 +376,13 @@ def _expectations(selector: EndpointSelector, test: ConnectivityTest) -> list[_E
     return [expectation for expectation in deciding.values() if expectation.key != "skip"]
 
 
-def _selected_sources(selector: EndpointSelector, test: ConnectivityTest) -> Iterator[_Expectation]:
+def _selected_sources(
+    select: Callable[[str], SelectedEndpoints], test: ConnectivityTest
+) -> Iterator[_Expectation]:
     for key, texts in (("allow", test.allow), ("deny", test.deny), ("skip", test.skip)):
         for text in texts:
             with _errors_at(test, key, text):
-                selected = selector.select(text)
+                selected = select(text)
             for source in selected.endpoints:
                 yield _Expectation(source, key, text, selected.specificity)
 
@@ -350,6 +391,8 @@ def _requests(selector: EndpointSelector, test: ConnectivityTest) -> list[TraceR
     """Return a request for each destination of a test. Raises UsageError and NotFoundError."""
     requests = []
     for text in test.to:
+        if parse_all_ports(text)[0]:
+            continue
         with _errors_at(test, "to", text):
             name, request = parse_destination(text)
             if is_address(name):

@@ -22,6 +22,7 @@ from ko_tui.util.regex import regex
 _LIST_KEYS = ("to", "allow", "deny", "skip")
 _TEST_KEYS = ("name", *_LIST_KEYS)
 _TOML_KEY = regex(r"""\s*\[*\s*["']?([\w/-]+)["']?\s*[\]=.]""")
+_ALL_PORTS = regex(r"(.+?)\s+all(?:\s+family=([46]))?", re.IGNORECASE)
 _DESTINATION = regex(r"(?P<name>.+?)(?P<packet>\s+(?:tcp|udp|sctp|icmp)\b.*)?", re.IGNORECASE)
 
 
@@ -155,7 +156,7 @@ def _check_test(test: ConnectivityTest) -> None:
         )
     for text in test.to:
         try:
-            parse_destination(text)
+            _check_destination(test, text)
         except UsageError as error:
             raise InvalidTestsError(
                 tr(
@@ -166,6 +167,26 @@ def _check_test(test: ConnectivityTest) -> None:
                 ),
                 error.next_step,
             ) from error
+
+
+def _check_destination(test: ConnectivityTest, text: str) -> None:
+    name, _ = parse_all_ports(text)
+    if not name:
+        parse_destination(text)
+    elif test.allow:
+        raise UsageError(
+            tr("A test of all ports cannot have allow."), tr("Use skip for the sources that may connect.")
+        )
+    elif is_address(name) or name.startswith(("svc/", "service/")):
+        raise UsageError(
+            tr("A test of all ports needs pods or nodes."), tr('For example: to = "prod/* all".')
+        )
+
+
+def parse_all_ports(text: str) -> tuple[str, int]:
+    """Return the selector and IP family of ``prod/* all [family=6]``; "" and 0 for any other destination."""
+    parts = _ALL_PORTS.fullmatch(text)
+    return (parts[1], int(parts[2] or 0)) if parts else ("", 0)
 
 
 def _endpoint_tests(table: Any, section: _Section) -> Iterator[ConnectivityTest]:

@@ -20,6 +20,7 @@ def describe_failures(result: ConnectivityResult, arrow: str = "→") -> list[st
         tr("{name}: {text}", name=f"{list_names(sources)} {arrow} {list_names(destinations)}", text=reason)
         for sources, destinations, reason in _path_groups(result)
     ]
+    sentences += [path.trace for path in (*result.broken, *result.unknown) if path.all_ports][:1]
     sentences += filter(None, (result.wrong_endpoints, result.problem))
     return [visible(sentence) for sentence in sentences]
 

@@ -61,6 +61,17 @@ def _ends(difference: PolicyDifference) -> Sequence[str]:
     return [peer] if peer else difference.affected
 
 
+def policy_findings(cluster: Cluster, endpoint: Endpoint) -> list[Finding]:
+    """Return a finding for each policy that is out of sync and selects an endpoint, or has it as a peer."""
+    findings = (
+        difference.connection_finding()
+        for end, differences in read_policy_differences(cluster).items()
+        for difference in differences
+        if end in endpoint.ips or endpoint.pod_key in difference.affected
+    )
+    return list({finding.title: finding for finding in findings}.values())
+
+
 def failed_comparison(cluster: Cluster) -> list[Finding]:
     """Return the finding that the last :func:`read_policy_differences` failed, if it did. No command runs."""
     cached = cluster.cache.peek(_CACHE_KEY)

@@ -1,7 +1,7 @@
 """Select pods and nodes by the texts of a file of tests.
 
 The forms are ``prod/api-0``, ``prod/api`` (every pod of that Deployment, StatefulSet or DaemonSet),
-``prod/role=client``, ``prod/*``, ``*/role=client``, ``*``, ``node//worker`` and ``node//*``.
+``prod/role=client``, ``prod/*``, ``*/role=client``, ``*``, ``vpc//tenant``, ``node//worker`` and ``node//*``.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from ko_tui.util.suggestions import did_you_mean, most_similar
 
 ALL = "*"
 _NODE_PREFIX = "node//"
+_VPC_PREFIX = "vpc//"
 _LABEL_OPERATOR = regex(r"[=!()]")
 _LABEL_CACHE_SECONDS = 60.0
 _SIMILARITY = 0.65  # of a name that is suggested in place of a misspelled one
@@ -32,6 +33,7 @@ class Specificity(IntEnum):
     """How specific a selector is. If two select the same pod, the more specific one decides."""
 
     ALL = auto()
+    VPC = auto()
     NAMESPACE = auto()
     LABELS = auto()
     WORKLOAD = auto()
@@ -61,6 +63,13 @@ class EndpointSelector:
         if text not in self._cache:
             self._cache[text] = self._select(text.strip())
         return self._cache[text]
+
+    def select_nics(self, text: str) -> SelectedEndpoints:
+        """Return :meth:`select` with the other NICs of its pods. A VPC has only its own."""
+        specificity, endpoints = self.select(text)
+        others = {nic.key for pod in endpoints for nic in pod.attached if specificity is not Specificity.VPC}
+        nics = (nic for nic in self.endpoints if nic.key in others and has_own_port(nic))
+        return SelectedEndpoints(specificity, [*endpoints, *nics])
 
     def services(self, text: str) -> list[Endpoint]:
         """Return the Service ``NAMESPACE/NAME``, or for ``NAMESPACE/*`` all with an address. Raises NotFoundError."""
@@ -99,10 +108,10 @@ class EndpointSelector:
         return self._filter(pods, lambda pod: selector_matches(selector, pod.labels))
 
     def _filter(self, pods: Iterable[Endpoint], test: Callable[[KubeObject], bool]) -> list[Endpoint]:
-        objects = self._pod_metadata()
+        objects = self.pod_metadata()
         return [pod for pod in pods if (item := objects.get((pod.namespace, pod.name))) and test(item)]
 
-    def _pod_metadata(self) -> Mapping[tuple[str, str], KubeObject]:
+    def pod_metadata(self) -> Mapping[tuple[str, str], KubeObject]:
         """Return the labels of all pods by namespace and name; none if the source has only OVN's databases."""
         return self._cluster.cache.get(
             "labels of pods", self._read_pod_metadata, max_age=_LABEL_CACHE_SECONDS
@@ -124,6 +133,8 @@ class EndpointSelector:
             if not self.pods:
                 raise NotFoundError(tr("This cluster has no pod with a logical port."))
             return SelectedEndpoints(Specificity.ALL, self.pods)
+        if text.startswith(_VPC_PREFIX):
+            return self._select_vpc(text.removeprefix(_VPC_PREFIX))
         if text.startswith(_NODE_PREFIX):
             return self._select_nodes(text.removeprefix(_NODE_PREFIX))
         if text.startswith(("svc/", "service/")):
@@ -131,6 +142,16 @@ class EndpointSelector:
                 tr("A Service cannot send a packet."), tr("Specify one of its pods as the source.")
             )
         return self._select_pods(text)
+
+    def _select_vpc(self, name: str) -> SelectedEndpoints:
+        nics = (nic for nic in self.endpoints if nic.kind != "node" and has_own_port(nic))
+        by_vpc = group_by(nics, lambda nic: nic.vpc)
+        if name not in by_vpc:
+            raise NotFoundError(
+                tr("VPC {name!r} has no running pod.", name=name),
+                tr("VPCs with pods: {names}.", names=sorted(by_vpc)[:5]),
+            )
+        return SelectedEndpoints(Specificity.VPC, by_vpc[name])
 
     def _select_nodes(self, name: str) -> SelectedEndpoints:
         nodes = [node for node in self._nodes if name in (ALL, node.name)]
@@ -155,7 +176,7 @@ class EndpointSelector:
         return self._select_by_name(text, namespace, name, pods)
 
     def _select_by_labels(self, text: str, selector: str, pods: Sequence[Endpoint]) -> SelectedEndpoints:
-        if not self._pod_metadata():
+        if not self.pod_metadata():
             raise NotInSnapshotError(
                 tr("{text}: this file has no pod labels.", text=text),
                 tr("Specify the pods, or their namespace."),

@@ -80,6 +80,12 @@ class TraceRequest(Struct, frozen=True):
     any_protocol: bool = False  # no protocol was named, so the destination's port decides
     by_hostname: bool = False  # the destination was given as a DNS name or a URL
 
+    @property
+    def is_for_all_ports(self) -> bool:
+        """Whether it specifies no more of a packet than its ends and IP family, and does not name a Service."""
+        is_custom = any(setting.text(self) for setting in SETTINGS if setting.name != "family")
+        return self.any_protocol and not (is_custom or self.port_name or self.destination.startswith("svc/"))
+
     def line(self) -> str:
         """Return the packet in one line, ``default/client -> svc/web:80 tcp ttl=1``, as ``parse_line`` reads it."""
         port = self.dst_port or self.port_name

@@ -1,0 +1,234 @@
+"""Find all that OVN allows to or from one pod, VM or node, on all ports."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache
+from typing import get_args
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.names.lookup import service_ports
+from ko_tui.backend.paths.reach.all_ports import AllPorts, each_family, leaving, undecided
+from ko_tui.backend.paths.reach.openings import Opening, OpeningState, OpenPorts
+from ko_tui.backend.paths.reach.peer_names import PeerNames
+from ko_tui.backend.paths.reach.port_ranges import PortRange
+from ko_tui.backend.paths.reach.roster import Roster
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_networks
+from ko_tui.ovn.sets.endings import Fate
+from ko_tui.ovn.sets.evaluation import Evaluation, Extent
+from ko_tui.ovn.sets.space import PacketSet, Variable
+
+_Ports = tuple[PortRange, ...]
+_States = Mapping[OpeningState, PacketSet]
+_ANY_ADDRESS = {4: "0.0.0.0/0", 6: "::/0"}
+_EXAMPLE_PORT = 80
+
+
+def open_to(
+    cluster: Cluster, subject: Endpoint, is_source: Callable[[Endpoint], bool] | None, family: int = 0
+) -> OpenPorts:
+    """Return who can connect to the addresses of an endpoint; without a filter also from outside. Raises KoError."""
+    roster = Roster([*cluster.inventory().endpoints, subject])
+    own = roster.bit(subject)
+    sources = roster.mask(
+        each for each in filter(is_source, roster.senders) if each.pod_key != subject.pod_key
+    )
+    if is_source and not sources:
+        raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))
+    table = _Table(roster, subject, is_egress=False)
+    for ports in each_family(cluster, roster, own, family):
+        with ports.space.bounded():
+            addressed = ports.addressed_to([subject])
+            for state, connections in _inbound(
+                ports, own, addressed & ports.sent_by(sources), Extent.REPLIES
+            ).items():
+                for ranges, peers in ports.by_ports(connections, Variable.SENDER):
+                    table.add(ports, state, ranges, list(roster.members(ports.senders(peers))))
+            if is_source is None and subject.kind != "node":
+                outside = addressed - ports.sets.from_inside
+                table.add_outside(ports, _inbound(ports, own, outside, Extent.REQUESTS), outside)
+            table.add_portless(ports, sources)
+    return OpenPorts(subject.key, "ingress", table.openings(PeerNames(cluster, roster, subject)))
+
+
+def open_from(cluster: Cluster, subject: Endpoint) -> OpenPorts:
+    """Return the pods, nodes, Services and addresses outside that a pod or VM can connect to. Raises KoError."""
+    roster = Roster([*cluster.inventory().endpoints, subject])
+    own = roster.bit(subject)
+    table = _Table(roster, subject, is_egress=True)
+    for ports in each_family(cluster, roster, own):
+        with ports.space.bounded():
+            states = _outbound(ports, own)
+            for receivers, addressed in _receivers(ports, own):
+                owners = {address: each for each in receivers for address in each.ips}
+                for state, connections in states.items():
+                    for ranges, peers in ports.by_ports(connections & addressed, Variable.DESTINATION):
+                        table.add(
+                            ports, state, ranges, [owners[address] for address in ports.addresses(peers)]
+                        )
+            states["allowed"] |= states.pop("leaves")
+            table.add_outside(ports, states, ports.sets.to_outside)
+            table.add_portless(ports, roster.all & ~own)
+    return OpenPorts(subject.key, "egress", table.openings(PeerNames(cluster, roster, subject)))
+
+
+def _inbound(ports: AllPorts, own: int, connections: PacketSet, extent: Extent) -> _States:
+    evaluation = ports.evaluate(connections, extent)
+    arrived = ports.reaching(own, connections, extent)
+    unenforced = ports.sent_by(ports.unenforced(ports.roster.all, "egress"))
+    states: _States = {
+        "undecided": undecided(evaluation),
+        "unbound": arrived if own & ports.unbound else arrived & ports.sent_by(ports.unbound),
+        "unenforced": arrived if ports.unenforced(own, "ingress") else arrived & unenforced,
+        "allowed": arrived & evaluation.with_fate(Fate.DELIVERED),
+        "leaves": leaving(evaluation) & ports.routed_to(own) | arrived & leaving(evaluation, is_reply=True),
+        "no_reply": arrived,
+    }
+    return _first_states(states, connections & ports.usual)
+
+
+def _outbound(ports: AllPorts, own: int) -> dict[OpeningState, PacketSet]:
+    sent = ports.sent_by(own)
+    evaluation = ports.evaluate(sent)
+    returning = ports.sets.returning(sent)
+    states = _first_states(_sent_states(ports, own, evaluation), (sent & ports.usual) - returning)
+    if hairpins := returning & evaluation.backends.packets & ports.usual:
+        to_itself = _sent_states(ports, own, ports.evaluate(hairpins, Extent.HAIRPINS))
+        for state, connections in _first_states(to_itself, hairpins).items():
+            states[state] |= connections
+    return states
+
+
+def _sent_states(ports: AllPorts, own: int, evaluation: Evaluation) -> _States:
+    sent = ports.sent_by(own)
+    answered = evaluation.with_fate(Fate.DELIVERED, Fate.ANSWERED)
+    unanswered = evaluation.endings.where(lambda ending: ending.is_reply).packets & ports.reaching(
+        ports.roster.all, sent
+    )
+    left = leaving(evaluation)
+    passed = answered | unanswered | left
+    unenforced = ports.reaching(ports.unenforced(ports.roster.all, "ingress"), sent)
+    return {
+        "undecided": undecided(evaluation),
+        "unbound": passed if own & ports.unbound else ports.reaching(ports.unbound, sent),
+        "unenforced": passed if ports.unenforced(own, "egress") else unenforced,
+        "allowed": answered,
+        "leaves": left | leaving(evaluation, is_reply=True),
+        "no_reply": unanswered,
+    }
+
+
+def _first_states(states: _States, connections: PacketSet) -> dict[OpeningState, PacketSet]:
+    """Give each connection the first state that has it."""
+    disjoint = {}
+    for state, members in states.items():
+        disjoint[state] = connections & members
+        connections -= members
+    return disjoint
+
+
+def _receivers(ports: AllPorts, own: int) -> Iterator[tuple[Sequence[Endpoint], PacketSet]]:
+    """Yield endpoints with distinct addresses, and the connections of one sender that are meant for them."""
+    roster = ports.roster
+    sent = ports.sent_by(own)
+    unknown = undecided(ports.evaluate(sent))
+    for vpc in ports.vpcs:
+        others = vpc & ~own
+        members = list(roster.members(others))
+        yield (
+            members,
+            ports.addressed_to(members) & (ports.reaching(others, sent) | ports.routed_to(others) | unknown),
+        )
+    services = [
+        each for each in roster.endpoints.values() if each.kind == "service" and each.ip(ports.family)
+    ]
+    on = cache(ports.sets.on)
+    served = (
+        ports.sets.to(each.ip(ports.family)) & on(port.protocol, port.number, port.number)
+        for each in services
+        for port in service_ports(each)
+    )
+    yield services, ports.space.union(served)
+
+
+class _Table:
+    """Collects the ports of each peer, and groups the peers that have the same."""
+
+    def __init__(self, roster: Roster, subject: Endpoint, *, is_egress: bool) -> None:
+        self._roster = roster
+        self._subject = subject
+        self._is_egress = is_egress
+        self._families = defaultdict[tuple[OpeningState, _Ports, str], set[int]](set)
+        self._outside: list[Opening] = []
+
+    def add(self, ports: AllPorts, state: OpeningState, ranges: _Ports, peers: Sequence[Endpoint]) -> None:
+        for peer in peers:
+            self._families[state, ranges, peer.key].add(ports.family)
+
+    def add_portless(self, ports: AllPorts, peers: int) -> None:
+        """Add the peers for which there are no flows, because either end has no logical port."""
+        roster = self._roster
+        peers &= (
+            roster.with_family[ports.family] if roster.bit(self._subject) & ports.portless else ports.portless
+        )
+        self.add(ports, "unbound", ports.ports(ports.any_port), list(roster.members(peers)))
+
+    def add_outside(self, ports: AllPorts, states: _States, outside: PacketSet) -> None:
+        """Add the addresses that are in no overlay subnet of the subject's VPC."""
+        subnets = {
+            each.cidr for each in self._roster.senders if each.vpc == self._subject.vpc and not each.vlan
+        }
+        outside &= ports.usual - ports.sets.outside_in(parse_networks(",".join(subnets)))
+        every = ports.space.project(outside, Variable.OUTSIDE)
+        for state, connections in states.items():
+            for ranges, peers in ports.by_ports(connections & outside, Variable.OUTSIDE):
+                networks = ports.networks(peers, every - peers)
+                excluded = ports.networks(every - peers, peers)
+                if len(excluded) < len(networks):
+                    networks = [_ANY_ADDRESS[ports.family]]
+                else:
+                    excluded = []
+                example = ports.example(
+                    connections & outside & peers, Extent.REPLIES if self._is_egress else Extent.REQUESTS
+                )
+                names = _outside_names(networks, excluded)
+                request = ports.request(example) if example else None
+                self._outside.append(Opening(state, ranges, names, (), networks, excluded, request))
+
+    def openings(self, names: PeerNames) -> list[Opening]:
+        groups = defaultdict[tuple[OpeningState, _Ports, int], list[Endpoint]](list)
+        for (state, ranges, key), families in self._families.items():
+            peer = self._roster.endpoints[key]
+            shared = {family for family in (4, 6) if peer.ip(family) and self._subject.ip(family)}
+            groups[state, ranges, 0 if families == shared else min(families)].append(peer)
+        inside = [
+            self._opening(state, [replace(each, family=family) for each in ranges], peers, names)
+            for (state, ranges, family), peers in groups.items()
+        ]
+        return sorted([*inside, *self._outside], key=lambda each: get_args(OpeningState).index(each.state))
+
+    def _opening(
+        self, state: OpeningState, ranges: Sequence[PortRange], peers: Sequence[Endpoint], names: PeerNames
+    ) -> Opening:
+        services = sorted(peer.key for peer in peers if peer.kind == "service")
+        mask = self._roster.mask(peer for peer in peers if peer.kind != "service")
+        peer = min(peers, key=lambda each: (each.kind != "pod", bool(each.attached)))
+        source, destination = (self._subject, peer) if self._is_egress else (peer, self._subject)
+        first = ranges[0]
+        port = min(max(first.low, _EXAMPLE_PORT), first.high)
+        example = TraceRequest(source.key, destination.key, first.protocol, port, family=first.family)
+        return Opening(
+            state, ranges, [*names.of(mask), *services], sorted(each.key for each in peers), example=example
+        )
+
+
+def _outside_names(networks: Sequence[str], excluded: Sequence[str]) -> list[str]:
+    names = [tr("external {network}", network=network) for network in networks]
+    return [tr("{group} (except {names})", group=names[0], names=", ".join(excluded))] if excluded else names

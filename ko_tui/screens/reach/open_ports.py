@@ -1,0 +1,108 @@
+"""All that is open to or from one pod, VM or node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from msgspec.structs import replace
+from textual.widget import Widget
+
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.paths.reach.openings import Opening, OpenPorts
+from ko_tui.i18n import N_, tr
+from ko_tui.render.columns import Column
+from ko_tui.render.open_ports import (
+    open_ports_scope,
+    open_ports_title,
+    opening_ports,
+    opening_reason,
+    opening_state,
+    peers_text,
+)
+from ko_tui.screens.jumps import open_trace
+from ko_tui.screens.registry import make_screen
+from ko_tui.screens.screen_query import run_query
+from ko_tui.screens.table import TableScreen, filter_command
+from ko_tui.widgets.commands import Command
+from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.panel import ListPanel
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.trace.request import TraceRequest
+    from ko_tui.screens.command_words import GivenWords
+
+
+class OpenPortsScreen(TableScreen[Opening]):
+    """A row for each combination of ports, with its peers. Enter traces one of its connections.
+
+    If the words name a Service or several sources, the screen for those replaces it.
+    """
+
+    mode = "reach"
+    enter_hint = N_("trace")
+    counts_rows = False
+    topic = "reach"
+    activity = N_("evaluating the flows")
+    commands: ClassVar[tuple[Command, ...]] = (filter_command("reach"),)
+
+    def __init__(self, request: TraceRequest | None, given: GivenWords) -> None:
+        super().__init__()
+        self.request = request
+        self.given = given
+        self._scope = ""
+
+    def body(self) -> Iterable[Widget]:
+        columns: list[Column[Opening]] = [
+            Column(N_("RESULT"), lambda row: opening_state(row)[0], lambda row: opening_state(row)[1], 9, 10),
+            Column(N_("PORTS"), opening_ports, "", 18, 60),
+            Column(N_("FROM") if self.request else N_("TO"), self._peers, "", 30, 400, is_answer=True),
+        ]
+        table = LineTable(
+            columns, identity=lambda row: (row.state, *row.ports, *row.peers), empty=N_("No connections.")
+        )
+        yield ListPanel(table, title=tr("Open ports"))
+
+    def _peers(self, row: Opening) -> str:
+        return (
+            peers_text(row.peers, len(row.peers)) if "--all" in self.given.options else peers_text(row.peers)
+        )
+
+    def crumbs(self) -> Sequence[str]:
+        return (str(self.given),)
+
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> OpenPorts | None:
+        query = ReachQuery(
+            request=self.request, sources=self.given.value("--from"), namespace=self.given.value("-n")
+        )
+        return run_query(self, query, session, cancel).open if query.subject(session, Frontend()) else None
+
+    def show_result(self, result: OpenPorts | None) -> None:
+        if result is None:
+            self._hand_over()
+            return
+        self._scope = open_ports_scope(result)
+        self.query_one(ListPanel).set_titles(open_ports_title(result))
+        self.table.show(list(result.openings))
+        self.show_details()
+        self.mark_loaded("")
+
+    def _hand_over(self) -> None:
+        if self.is_active and self.request:
+            self.app.switch_screen(make_screen("reached", self.request, given=self.given))
+        elif self.is_active:
+            self.app.switch_screen(make_screen("reach", str(self.given)))
+
+    def show_details(self) -> None:
+        row = self.table.current
+        self.notices.show((opening_reason(row) if row else "") or self._scope)
+
+    def exact_commands(self) -> list[str]:
+        return [f"ko-tui reach {self.given}"]
+
+    def open_row(self, row: Opening) -> None:
+        if row.example:
+            open_trace(self, replace(row.example, engine="local"))

@@ -1,0 +1,216 @@
+"""Open ports, isolation and the connections of a rule, compared with single traces."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.snapshot.saved_lflows import lflow_list
+from ko_tui.backend.commands.query import to_json
+from ko_tui.backend.commands.reach.check_query import Check
+from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.model.flows.logical import datapaths
+from ko_tui.backend.network.policies.unchecked import UncheckedPolicies
+from ko_tui.backend.paths.reach import all_ports
+from ko_tui.backend.paths.reach.connectivity import ConnectivityResult
+from ko_tui.backend.paths.reach.connectivity_file import InvalidTestsError
+from ko_tui.backend.paths.reach.openings import Opening
+from ko_tui.backend.paths.reach.peer_names import PeerNames
+from ko_tui.backend.paths.reach.roster import Roster
+from ko_tui.backend.paths.reach.rule_use import RuleUse, find_rule_use
+from ko_tui.backend.paths.trace.whole import trace_request
+from ko_tui.cli.entry import main
+from ko_tui.ovn.output.lflow_list import Flow, parse_flow
+from ko_tui.render.connectivity import failure_sentences
+from ko_tui.render.open_ports import opening_ports
+from tests.support.changed_model import NO_NODE, changed_model
+from tests.support.saved import ON_MODEL, open_model, put_in_doubt
+
+API = "prod/api-6b9f7"
+ALLOW = "$np1.prod.ingress.allow.IPv4.0"
+
+
+@pytest.fixture(scope="module")
+def model() -> Iterator[Cluster]:
+    cluster = open_model()
+    yield cluster
+    cluster.close()
+
+
+def openings(cluster: Cluster, *words: str, sources: str = "") -> list[Opening]:
+    result = ReachQuery(words, sources=sources).run(cluster)
+    assert result.open is not None
+    return list(result.open.openings)
+
+
+def states_of(cluster: Cluster, source: str) -> set[str]:
+    return {each.state for each in openings(cluster, API, "family=4") if source in each.endpoints}
+
+
+def isolation(cluster: Cluster, to: str, deny: str, more: str = "") -> ConnectivityResult:
+    return Check(tests=f'[[test]]\nto = "{to}"\ndeny = "{deny}"\n{more}').run(cluster).tests[0]
+
+
+def flows_with(cluster: Cluster, text: str, datapath: str = "ovn-default") -> list[Flow]:
+    lines = lflow_list(cluster.database("sb"), [datapath], uuids=True)
+    return [parse_flow(line) for line in lines if text in line]
+
+
+def use_of(cluster: Cluster, flow: Flow, datapath: str = "ovn-default") -> RuleUse:
+    return find_rule_use(
+        cluster, next(each for each in datapaths(cluster).value if each.name == datapath), [flow]
+    )
+
+
+def with_flows(model: Cluster, text: str, **columns: Any) -> Cluster:
+    rows = [row for row in model.rows("sb", "Logical_Flow", ("_uuid", "match")).value if text in row["match"]]
+    assert rows
+    return changed_model(*(("sb", "Logical_Flow", str(row["_uuid"]), columns) for row in rows))
+
+
+def test_open_ports_are_named_as_the_policy_does(model: Cluster) -> None:
+    allowed = {each.peers[0]: opening_ports(each) for each in openings(model, API) if each.state == "allowed"}
+    assert allowed["role=client in default"].startswith("TCP 80")
+    assert allowed["its node"].startswith("all traffic")
+
+
+@pytest.mark.parametrize("family", ["family=4", "family=6"])
+@pytest.mark.parametrize("pod", [API, "prod/db-0", "default/server"])
+def test_open_ports_agree_with_traces(model: Cluster, pod: str, family: str) -> None:
+    allowed = [each for each in openings(model, pod, family) if each.state == "allowed"]
+    for protocol, port in (("tcp", 80), ("tcp", 5432), ("icmp", 0)):
+        traced = ReachQuery((pod, protocol, *([str(port)] if port else []), family)).run(model).sources
+        listed = {
+            key
+            for each in allowed
+            for ports in each.ports
+            if ports.protocol == protocol and ports.low <= port <= ports.high
+            for key in each.endpoints
+        }
+        known = [each for each in traced if each.reached is not None and each.key != "nic_sends"]
+        assert {each.source.key: each.reached for each in known} == {
+            each.source.key: each.source.key in listed for each in known
+        }
+
+
+def test_one_source_gets_its_destinations_and_the_table_on_request(model: Cluster) -> None:
+    allowed = [each for each in openings(model, sources="default/client") if each.state == "allowed"]
+    keys = {key for each in allowed for key in each.endpoints}
+    assert {API, "svc/default/web"} <= keys
+    assert not keys & {"default/client", "vpc2/tenant-a", "vpc2/tenant-b"}
+    assert any(each.networks == ["0.0.0.0/0"] for each in allowed)
+    assert ReachQuery(sources="default/client", by="pod").run(model).columns
+
+
+def test_clients_outside_are_cidrs(model: Cluster) -> None:
+    match = "outport == @np1.prod && ip4.src == 1.0.0.0/8 && ip4.src != 1.0.0.0/9 && 80 <= tcp.dst <= 90"
+    result = to_json(ReachQuery((API, "family=4")).run(with_flows(model, ALLOW, match=match)))
+    (outside,) = (each for each in result["open"]["openings"] if each["networks"])
+    assert outside["networks"] == ["1.128.0.0/9"]
+    assert [(each["from"], each["to"]) for each in outside["ports"]] == [(80, 90)]
+
+
+def test_a_group_is_named_only_with_all_its_members(model: Cluster) -> None:
+    roster = Roster(model.inventory().endpoints)
+    names = PeerNames(model, roster)
+    prod = roster.mask(each for each in roster.senders if each.namespace == "prod")
+    assert names.of(prod) == ["namespace prod"]
+    assert names.of(prod & ~roster.bit(roster.endpoints[API])) == ["prod/db-0"]
+
+
+def test_isolation_is_proven(model: Cluster) -> None:
+    assert isolation(model, "vpc//vpc2 all", "vpc//ovn-cluster").passed
+    assert isolation(model, f"{API} all", "prod/*").passed
+    assert isolation(model, "vpc//none all", "*").error
+
+
+@pytest.mark.parametrize(
+    ("to", "deny"),
+    [
+        (f"{API} all", "default/*"),
+        ("prod/db-0 all", "default/server"),
+        ("default/server all family=6", "prod/*"),
+    ],
+)
+def test_the_packet_of_a_failure_arrives(
+    model: Cluster, to: str, deny: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    result = isolation(model, to, deny)
+    assert result.passed is False
+    _, *words = shlex.split(failure_sentences(result)[-1])
+    assert main([ON_MODEL, *words]) == 0
+    assert to.partition(" ")[0] in capsys.readouterr().out
+
+
+def test_a_service_breaks_isolation(model: Cluster) -> None:
+    match = "ip4.dst == 10.16.0.13"
+    cluster = with_flows(model, "vlan.present", match=match)
+    (path,) = isolation(cluster, "default/web-1 all family=4", "default/client").broken
+    assert path.request.backend.startswith("10.16.0.13:")
+    assert trace_request(cluster, path.request).diagnosis.verdict == "delivered"
+
+
+@pytest.mark.parametrize(("to", "more"), [("svc/default/web all", ""), ("prod/* all", 'allow = "prod/*"')])
+def test_invalid_tests_of_all_ports(model: Cluster, to: str, more: str) -> None:
+    with pytest.raises(InvalidTestsError):
+        isolation(model, to, "*", more)
+
+
+@pytest.mark.parametrize("change", [{"actions": "future_action;"}, {"priority": 3000}])
+def test_unknown_actions_and_equal_priorities_prove_nothing(model: Cluster, change: dict[str, Any]) -> None:
+    cluster = with_flows(model, ALLOW, **change)
+    assert states_of(cluster, "default/client") == {"undecided"}
+    assert isolation(cluster, f"{API} all family=4", "default/client").passed is None
+
+
+def test_a_policy_outside_ovn_is_unknown(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(all_ports, "unchecked_policies", lambda *_: UncheckedPolicies(ingress=("prod/a",)))
+    assert states_of(model, "default/client") == {"unenforced"}
+    assert isolation(model, f"{API} all", "default/client").passed is None
+
+
+def test_unbound_ports_and_stale_databases_are_unknown() -> None:
+    cluster = changed_model(("sb", "Port_Binding", "client.default", NO_NODE))
+    assert states_of(cluster, "default/client") == {"unbound"}
+    put_in_doubt(cluster)
+    assert Check(tests='[[test]]\nto = "vpc//vpc2 all"\ndeny = "prod/*"').run(cluster).ok is None
+    assert use_of(cluster, flows_with(cluster, ALLOW)[0]).doubt
+
+
+def test_each_flow_of_an_acl_has_its_connections(model: Cluster) -> None:
+    first, second = (use_of(model, flow) for flow in flows_with(model, ALLOW))
+    assert first == second
+    assert (first.sources, first.destinations) == (["role=client in default"], [API])
+
+
+@pytest.mark.parametrize(
+    ("datapath", "stage"),
+    [
+        ("ovn-cluster", "(lr_in_policy "),
+        ("ovn-cluster", "(lr_in_ip_routing "),
+        ("ovn-default", "outport == @"),
+    ],
+)
+def test_the_example_of_a_rule_passes_it(model: Cluster, datapath: str, stage: str) -> None:
+    uses = [
+        (flow, use_of(model, flow, datapath)) for flow in flows_with(model, stage, datapath) if flow.priority
+    ]
+    examples = [(flow, use.example) for flow, use in uses if use.example and not use.is_reply]
+    assert examples
+    for flow, example in examples:
+        stages = trace_request(model, replace(example, engine="local")).stages
+        assert (flow.stage, flow.priority) in {(each.stage.name, each.stage.priority) for each in stages}, (
+            example.line()
+        )
+
+
+def test_a_shadowed_acl_names_the_higher_one(model: Cluster) -> None:
+    cluster = with_flows(model, ALLOW, priority=2999)
+    use = use_of(cluster, flows_with(cluster, ALLOW)[0])
+    assert use.example is None
+    assert [(each.flow.priority, each.owner.owner.name) for each in use.shadows] == [(3000, "np1")]
