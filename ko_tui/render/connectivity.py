@@ -25,7 +25,9 @@ def render_check(result: CheckResult, query: Check, page: Page) -> Iterator[Bloc
     if query.write:
         yield from (Note(unreadable_text(finding)) for finding in result.findings)
     else:
-        yield from connectivity_lines(result.tests, show_passed=query.all)
+        yield from connectivity_lines(
+            result.tests, show_passed=query.all, program=page.options.command_line()
+        )
 
 
 def unreadable_text(finding: Finding) -> str:
@@ -33,7 +35,9 @@ def unreadable_text(finding: Finding) -> str:
     return join(" ", filter(None, (finding.title, finding.next_step)))
 
 
-def connectivity_lines(results: Sequence[ConnectivityResult], *, show_passed: bool = False) -> list[Line]:
+def connectivity_lines(
+    results: Sequence[ConnectivityResult], *, show_passed: bool = False, program: str = "ko-tui"
+) -> list[Line]:
     """Return the summary, then each test that is broken or unknown."""
     lines: list[Line] = [[(tr("{text}.", text=paths_summary(results)), _overall_tone(results))]]
     if left := sum(result.left for result in results):
@@ -41,7 +45,7 @@ def connectivity_lines(results: Sequence[ConnectivityResult], *, show_passed: bo
     for result in sorted(results, key=lambda result: _WORST_FIRST.index(result.passed)):
         heading: Line = [passed_state(result.passed), (f"  {visible(result.name)}", "strong")]
         if not result.passed:
-            lines += [BLANK, heading, *text_lines(*failure_sentences(result), indent="  ")]
+            lines += [BLANK, heading, *text_lines(*failure_sentences(result, program), indent="  ")]
         elif show_passed:
             lines.append(heading)
     return lines
@@ -69,9 +73,9 @@ def passed_state(passed: bool | None) -> Piece:
     return f"{glyphs().bad} {tr('broken')}", "bad"
 
 
-def failure_sentences(result: ConnectivityResult) -> list[str]:
-    """Return a sentence for each way in which a test failed."""
-    return describe_failures(result, glyphs().arrow)
+def failure_sentences(result: ConnectivityResult, program: str = "ko-tui") -> list[str]:
+    """Return a sentence for each way in which a test failed. A suggested command starts with ``program``."""
+    return describe_failures(result, glyphs().arrow, program)
 
 
 def _overall_tone(results: Sequence[ConnectivityResult]) -> Tone:

@@ -60,7 +60,7 @@ def open_ports_scope(result: OpenPorts) -> str:
             "Covers TCP, UDP, SCTP and ping. A Service counts if one endpoint does. Nodes were not queried."
         )
     return tr(
-        "Covers TCP, UDP, SCTP and ping to its own addresses; external clients only through a node. Nodes were not queried."
+        "Covers TCP, UDP, SCTP and ping to its own IPs; external clients only via a node. Nodes were not queried."
     )
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ko_tui.ovn.sets.evaluation import Evaluation
+from ko_tui.ovn.sets.connections import ConnectionSets
 from ko_tui.ovn.sets.fields import DATAPATH
 from ko_tui.ovn.sets.flows import Flow, TableId
 from ko_tui.ovn.sets.matcher import Matcher
@@ -17,7 +17,7 @@ from ko_tui.ovn.simulate.flow_columns import ORIGIN_DECODER
 class RuleMatches(NamedTuple):
     """The connections whose request or reply a rule takes.
 
-    ``shadows`` are the higher flows that take requests which it matches; if there are none, those for replies.
+    If it takes none, ``shadows`` are the higher flows that take the requests which it matches, or else the replies.
     """
 
     requests: PacketSet
@@ -40,20 +40,39 @@ def _stage_hint(network: Network, flow: Flow) -> str:
 
 
 def rule_matches(
-    network: Network, evaluation: Evaluation, flows: Sequence[Flow], datapath: int, connections: PacketSet
+    sets: ConnectionSets, flows: Sequence[Flow], datapath: int, connections: PacketSet
 ) -> RuleMatches:
-    """Return which of some evaluated connections the flows of one rule take in the datapath with a tunnel key."""
-    requests = replies = evaluation.endings.space.none
+    """Return which of some connections the flows of one rule take in the datapath with a tunnel key."""
+    network = sets.network
+    requests = replies = sets.space.none
     levels = network.levels(flows[0].table)
-    higher = [flow for level in levels for flow in level.all_flows() if flow.priority > flows[0].priority]
-    shadows: dict[Flow, bool] = {}  # whether it takes requests
-    for visit, matching in evaluation.matching(network, flows):
-        matcher = Matcher(network, visit.fields, visit.packets)
-        rest = matching & matcher.equal(DATAPATH, datapath) & visit.alive & connections
-        for flow in higher:
-            if taken := rest and rest & matcher.flow(flow):
-                shadows[flow] = shadows.get(flow) or bool(taken - visit.replies)
-                rest -= taken
-        requests |= rest - visit.replies
-        replies |= rest & visit.replies
-    return RuleMatches(requests, replies, [flow for flow in shadows if shadows[flow]] or list(shadows))
+    higher = [
+        flow
+        for level in levels
+        for flow in level.all_flows()
+        if flow.priority > flows[0].priority and datapath in network.owners[flow.owner]
+    ]
+    matched = []
+    for visit, packets in sets.evaluate().matching(network, flows):
+        if matching := visit.fields.having(DATAPATH, packets, datapath):
+            matching = (matching - sets.returning(matching)) & visit.alive & connections
+            matcher = Matcher(network, visit.fields, matching)
+            taken = matching - sets.space.union(map(matcher.flow, higher))
+            requests |= taken - visit.replies
+            replies |= taken & visit.replies
+            matched.append((matcher, matching - visit.replies))
+    if requests or replies:
+        return RuleMatches(requests, replies, ())
+    shadows = [flow for matcher, packets in matched for flow in _taking(matcher, higher, packets)]
+    shadows = shadows or [
+        flow for matcher, _ in matched for flow in _taking(matcher, higher, matcher.packets)
+    ]
+    return RuleMatches(requests, replies, list(dict.fromkeys(shadows)))
+
+
+def _taking(matcher: Matcher, flows: Sequence[Flow], packets: PacketSet) -> Iterator[Flow]:
+    """Yield the flows that are the first to match one of some packets."""
+    for flow in flows:
+        if taken := packets & matcher.flow(flow):
+            packets -= taken
+            yield flow

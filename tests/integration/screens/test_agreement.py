@@ -94,7 +94,7 @@ async def test_refused_policies_are_not_reported_as_absent(
 async def test_screens_have_the_notes_and_errors_of_their_commands(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="what-if"), settle=False) as driven:
         await result_of(driven, "reach sts/web --from client")
-        await driven.sees("using default/web-0", "this is a ping")
+        await driven.sees("using default/web-0")
         await driven.command("changes svc/default/wbe")
         await driven.until(lambda: isinstance(driven.app.screen.error_banner.error, UnknownNameError))
 

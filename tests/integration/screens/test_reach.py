@@ -90,3 +90,15 @@ async def test_the_services_that_a_pod_reaches(running: Running) -> None:
         )
         await driven.press("enter")
         await driven.sees("has no ready endpoint", "default/client -> svc/default/empty")
+
+
+async def test_without_a_port_all_open_ports_are_listed(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        await driven.command("reach prod/api")
+        await driven.sees("role=client in default", "its node")
+        await driven.press("enter")
+        await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
+        await driven.command("reach --from default/client")
+        await driven.sees("OVN allows from default/client")
+        await driven.command("reach web.default")
+        await driven.until(lambda: isinstance(driven.app.screen, ReachScreen))

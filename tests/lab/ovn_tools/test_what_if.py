@@ -244,3 +244,12 @@ def test_a_cancelled_query_stops(model: Cluster) -> None:
     cancel.cancel()
     with pytest.raises(ExecCancelledError):
         WhatIf(nbctl="nbctl acl-del ovn-default").run(model, cancel)
+
+
+def test_a_change_breaks_isolation_on_all_ports(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    tests = tmp_path / "isolation.toml"
+    tests.write_text('[[test]]\nto = "prod/api all family=4"\ndeny = "default/server"')
+    assert main([ON_MODEL, "test", str(tests)]) == 0
+    acl = ["acl-add", "ovn-default", "to-lport", "9000", "udp.dst == 4711", "allow-related"]
+    assert main([ON_MODEL, "what-if", "--test", str(tests), "--", "nbctl", *acl]) == 1
+    assert "ko-tui trace default/server 10.16.0.20:4711 udp" in capsys.readouterr().out

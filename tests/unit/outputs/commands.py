@@ -14,6 +14,7 @@ WITH_JSON = {
     "trace-no-endpoints": "trace default/client svc/default/empty tcp 80",
     "trace-past": "trace default/client svc/default/empty tcp 80 --at 2026-12-25T14:00:00",
     "reach-pod": "reach prod/api tcp 80",
+    "reach-ports": "reach prod/api",
     "reach-services": "reach -n kube-system",
     "why": "why vpc2/tenant-b",
     "whois-pod": "whois 10.16.0.11",

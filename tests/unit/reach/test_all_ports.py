@@ -148,11 +148,11 @@ def test_the_packet_of_a_failure_arrives(
 
 
 def test_a_service_breaks_isolation(model: Cluster) -> None:
-    match = "ip4.dst == 10.16.0.13"
+    match = 'inport == "client.default" && ip4.dst == 10.16.0.13'
     cluster = with_flows(model, "vlan.present", match=match)
     (path,) = isolation(cluster, "default/web-1 all family=4", "default/client").broken
     assert path.request.backend.startswith("10.16.0.13:")
-    assert trace_request(cluster, path.request).diagnosis.verdict == "delivered"
+    assert trace_request(cluster, path.request).flows.arrives
 
 
 @pytest.mark.parametrize(("to", "more"), [("svc/default/web all", ""), ("prod/* all", 'allow = "prod/*"')])
@@ -203,7 +203,7 @@ def test_the_example_of_a_rule_passes_it(model: Cluster, datapath: str, stage: s
     examples = [(flow, use.example) for flow, use in uses if use.example and not use.is_reply]
     assert examples
     for flow, example in examples:
-        stages = trace_request(model, replace(example, engine="local")).stages
+        stages = trace_request(model, replace(example, engine="local")).flows.stages
         assert (flow.stage, flow.priority) in {(each.stage.name, each.stage.priority) for each in stages}, (
             example.line()
         )

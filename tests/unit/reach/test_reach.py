@@ -207,9 +207,9 @@ def test_it_stops_when_told_and_needs_somebody(model: Cluster) -> None:
 def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_peered(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    main([ON_MODEL, "reach", "default/web-0", "--from", "~^vpc2/tenant-a"])
+    main([ON_MODEL, "trace", "vpc2/tenant-a", "default/web-0"])
     assert "no port given: this is a ping. To test a port, add it: tcp 8080" in capsys.readouterr().err
-    main([ON_MODEL, "reach", "prod/db-0", "--from", "~^vpc2/tenant-a"])
+    main([ON_MODEL, "trace", "vpc2/tenant-a", "prod/db-0"])
     assert "add it: tcp 5432" in capsys.readouterr().err, "what its security group allows"
     main([ON_MODEL, "trace", "default/client", "vpc2/tenant-a", "icmp"])
     said = capsys.readouterr()

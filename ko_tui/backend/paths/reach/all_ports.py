@@ -176,7 +176,7 @@ def undecided(evaluation: Evaluation) -> PacketSet:
 
 
 def leaving(evaluation: Evaluation, *, is_reply: bool = False) -> PacketSet:
-    """Return the connections whose request or reply goes to a next hop outside OVN, or to one that a router looks up."""
+    """Return the connections whose request or reply goes to a next hop outside OVN, resolved or not."""
 
     def leaves(ending: Ending) -> bool:
         is_looked_up = ending.fate is Fate.UNRESOLVED and ending.flow is not None

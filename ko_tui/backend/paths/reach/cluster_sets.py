@@ -13,7 +13,7 @@ from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, PhysicalMacError, choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.simulator_cache import load_simulator
-from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, is_plain_address, split_addresses
+from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, is_plain_address, parse_networks, split_addresses
 from ko_tui.ovn.sets.connections import ConnectionSets
 from ko_tui.ovn.sets.hosts import Hosts, Link, Sender
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
@@ -52,7 +52,7 @@ def senders_of(cluster: Cluster, endpoints: Sequence[Endpoint], family: int) -> 
         addresses = _of_family(endpoint.ips, family)
         place = endpoint.vpc, endpoint.switch, endpoint.cidr, endpoint.gateway
         if addresses and place not in links:
-            networks = (cidr for cidr in split_addresses(endpoint.cidr) if (":" in cidr) == (family == 6))
+            networks = (str(cidr) for cidr in parse_networks(endpoint.cidr) if cidr.version == family)
             links[place] = Link(",".join(networks), _gateway_mac(cluster, endpoint, family))
         senders.append(Sender(endpoint.lsp, endpoint.mac, addresses, links.get(place, Link())))
     return senders

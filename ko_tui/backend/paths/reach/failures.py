@@ -14,13 +14,14 @@ if TYPE_CHECKING:
 MAX_NAMED = 6
 
 
-def describe_failures(result: ConnectivityResult, arrow: str = "→") -> list[str]:
+def describe_failures(result: ConnectivityResult, arrow: str = "→", program: str = "ko-tui") -> list[str]:
     """Return a sentence for each group of paths that fail in the same way, and for what could not be checked."""
     sentences = [
         tr("{name}: {text}", name=f"{list_names(sources)} {arrow} {list_names(destinations)}", text=reason)
         for sources, destinations, reason in _path_groups(result)
     ]
-    sentences += [path.trace for path in (*result.broken, *result.unknown) if path.all_ports][:1]
+    if path := next((path for path in (*result.broken, *result.unknown) if path.all_ports), None):
+        sentences.append(path.trace.replace("ko-tui", program, 1))
     sentences += filter(None, (result.wrong_endpoints, result.problem))
     return [visible(sentence) for sentence in sentences]
 

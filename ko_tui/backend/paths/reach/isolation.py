@@ -93,7 +93,7 @@ def _packets(ports: AllPorts, connections: PacketSet) -> Iterator[tuple[Endpoint
     """Yield each sender of some connections with one of them."""
     while connections and (example := ports.example(connections, Extent.REQUESTS)):
         check_cancelled()
-        packet = {
+        packet: dict[Variable, int] = {
             variable: value for variable, value in example.values.items() if variable is not Variable.SENDER
         }
         senders = ports.space.given(connections, packet)

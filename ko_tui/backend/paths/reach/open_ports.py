@@ -212,7 +212,10 @@ class _Table:
             self._opening(state, [replace(each, family=family) for each in ranges], peers, names)
             for (state, ranges, family), peers in groups.items()
         ]
-        return sorted([*inside, *self._outside], key=lambda each: get_args(OpeningState).index(each.state))
+        return sorted(
+            [*inside, *self._outside],
+            key=lambda each: (get_args(OpeningState).index(each.state), -len(each.endpoints)),
+        )
 
     def _opening(
         self, state: OpeningState, ranges: Sequence[PortRange], peers: Sequence[Endpoint], names: PeerNames

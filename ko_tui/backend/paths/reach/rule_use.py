@@ -102,12 +102,11 @@ def find_rule_use(cluster: Cluster, datapath: DatapathInfo, flows: Sequence[lflo
                 return RuleUse(doubt=tr("This flow is no longer in the southbound database."))
             if any(flow.may_match(ports.family) for flow in own):
                 evaluation = ports.evaluate(ports.space.all)
-                connections = ports.valid - ports.sets.returning(ports.space.all)
-                matches = rule_matches(ports.sets.network, evaluation, own, datapath.tunnel_key, connections)
+                matches = rule_matches(ports.sets, own, datapath.tunnel_key, ports.valid)
                 requests.add(ports, matches.requests)
                 replies.add(ports, matches.replies)
                 shadows += matches.shadows
-                is_complete &= not undecided(evaluation) & connections
+                is_complete &= not undecided(evaluation) & ports.valid
     doubt = next((finding.title for finding in doubts(cluster)), "")
     if requests.example or replies.example:
         use = _describe(requests if requests.example else replies, PeerNames(cluster, roster))
