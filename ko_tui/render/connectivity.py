@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.reach.failures import describe_failures
@@ -26,7 +26,7 @@ def render_check(result: CheckResult, query: Check, page: Page) -> Iterator[Bloc
         yield from (Note(unreadable_text(finding)) for finding in result.findings)
     else:
         yield from connectivity_lines(
-            result.tests, show_passed=query.all, program=page.options.command_line()
+            result.tests, show_passed=query.all, add_flags=page.options.add_cluster_flags
         )
 
 
@@ -36,7 +36,7 @@ def unreadable_text(finding: Finding) -> str:
 
 
 def connectivity_lines(
-    results: Sequence[ConnectivityResult], *, show_passed: bool = False, program: str = "ko-tui"
+    results: Sequence[ConnectivityResult], *, show_passed: bool = False, add_flags: Callable[[str], str] = str
 ) -> list[Line]:
     """Return the summary, then each test that is broken or unknown."""
     lines: list[Line] = [[(tr("{text}.", text=paths_summary(results)), _overall_tone(results))]]
@@ -45,7 +45,7 @@ def connectivity_lines(
     for result in sorted(results, key=lambda result: _WORST_FIRST.index(result.passed)):
         heading: Line = [passed_state(result.passed), (f"  {visible(result.name)}", "strong")]
         if not result.passed:
-            lines += [BLANK, heading, *text_lines(*failure_sentences(result, program), indent="  ")]
+            lines += [BLANK, heading, *text_lines(*failure_sentences(result, add_flags), indent="  ")]
         elif show_passed:
             lines.append(heading)
     return lines
@@ -73,9 +73,9 @@ def passed_state(passed: bool | None) -> Piece:
     return f"{glyphs().bad} {tr('broken')}", "bad"
 
 
-def failure_sentences(result: ConnectivityResult, program: str = "ko-tui") -> list[str]:
-    """Return a sentence for each way in which a test failed. A suggested command starts with ``program``."""
-    return describe_failures(result, glyphs().arrow, program)
+def failure_sentences(result: ConnectivityResult, add_flags: Callable[[str], str] = str) -> list[str]:
+    """Return a sentence for each way in which a test failed. ``add_flags`` completes a suggested command."""
+    return describe_failures(result, glyphs().arrow, add_flags)
 
 
 def _overall_tone(results: Sequence[ConnectivityResult]) -> Tone:

@@ -10,6 +10,8 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.saved_lflows import lflow_list
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.reach.check_query import Check
@@ -214,3 +216,11 @@ def test_a_shadowed_acl_names_the_higher_one(model: Cluster) -> None:
     use = use_of(cluster, flows_with(cluster, ALLOW)[0])
     assert use.example is None
     assert [(each.flow.priority, each.owner.owner.name) for each in use.shadows] == [(3000, "np1")]
+
+
+def test_an_earlier_tier_shadows_an_acl() -> None:
+    demo = open_session(SessionOptions(demo=True))
+    flows = flows_with(demo, "outport == @ovn.sg.kubeovn_deny_all")
+    use = use_of(demo, next(flow for flow in flows if flow.match.startswith("reg8[30..31] == 3")))
+    assert use.example is None
+    assert any(each.flow.match.startswith("reg8[30..31] == 2") for each in use.shadows)

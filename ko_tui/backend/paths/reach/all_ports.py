@@ -136,7 +136,10 @@ class AllPorts:
     def example(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> Connection | None:
         """Return one connection of a set; if possible one between two running pods."""
         roster = self.roster
-        plain = roster.all & ~(roster.nodes | roster.with_nics | self.unbound)
+        plain = (
+            roster.mask(each for each in roster.senders if each.kind == "pod" and not each.attached)
+            & ~self.unbound
+        )
         for preferred in (
             self.sets.from_inside,
             self.sent_by(plain),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import abbreviate, tr
@@ -14,14 +14,16 @@ if TYPE_CHECKING:
 MAX_NAMED = 6
 
 
-def describe_failures(result: ConnectivityResult, arrow: str = "→", program: str = "ko-tui") -> list[str]:
+def describe_failures(
+    result: ConnectivityResult, arrow: str = "→", add_flags: Callable[[str], str] = str
+) -> list[str]:
     """Return a sentence for each group of paths that fail in the same way, and for what could not be checked."""
     sentences = [
         tr("{name}: {text}", name=f"{list_names(sources)} {arrow} {list_names(destinations)}", text=reason)
         for sources, destinations, reason in _path_groups(result)
     ]
     if path := next((path for path in (*result.broken, *result.unknown) if path.all_ports), None):
-        sentences.append(path.trace.replace("ko-tui", program, 1))
+        sentences.append(add_flags(path.trace))
     sentences += filter(None, (result.wrong_endpoints, result.problem))
     return [visible(sentence) for sentence in sentences]
 

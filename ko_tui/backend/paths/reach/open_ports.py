@@ -214,7 +214,12 @@ class _Table:
         ]
         return sorted(
             [*inside, *self._outside],
-            key=lambda each: (get_args(OpeningState).index(each.state), -len(each.endpoints)),
+            key=lambda each: (
+                get_args(OpeningState).index(each.state),
+                not each.endpoints,
+                each.ports[0].family,
+                -len(each.endpoints),
+            ),
         )
 
     def _opening(

@@ -25,7 +25,7 @@ from ko_tui.ovn.sets.space import PacketSet
 
 
 class Shadow(Struct, frozen=True):
-    """A rule of a higher priority, and the northbound row behind it."""
+    """A rule of a higher priority or an earlier tier, and the northbound row behind it."""
 
     flow: Flow
     owner: ObjectRef | None
