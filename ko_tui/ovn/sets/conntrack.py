@@ -55,22 +55,35 @@ class Conntrack:
         """Run ``ct_clear``."""
         self._fields.clear(packets, [CT_STATE.key, *(bits.key for bits, _ in (*MARKS, *self._original))])
 
+    def apply_late_source(self, packets: PacketSet) -> None:
+        """Give hairpin packets the source address that ``ct_snat_to_vip`` has chosen."""
+        self._fields.take(self._fields, [(self._traffic.source, self.late_source)], packets & self.late)
+        self.late -= packets
+
     def zones(self, table: TableId, packets: PacketSet, kind: str = "dnat") -> dict[Hashable, PacketSet]:
         """Return packets by their zones. A router has one for each ``kind`` of NAT."""
         if table.is_router or kind == "snat":
             return {(key, kind): part for key, part in self._fields.value(DATAPATH, packets).split().items()}
         at_router = self._fields.having(OUTPORT if table.is_egress else INPORT, packets, *self._patch_ports)
-        at_client = self._traffic.replies if table.is_egress else ~self._traffic.replies
+        replies = self._traffic.replies
         at_hosts = packets - at_router
-        zones = {"router ports": at_router, "client": at_hosts & at_client, "server": at_hosts - at_client}
+        zones = {"router ports": at_router}
+        if table.is_egress:
+            at_client = at_hosts & self._traffic.at_client
+            zones |= {
+                "client": at_client,
+                "server": at_hosts - replies,
+                "other": (at_hosts & replies) - at_client,
+            }
+        else:
+            zones |= {"client": at_hosts - replies, "server": at_hosts & replies}
         return {zone: part for zone, part in zones.items() if part}
 
     def look_up(self, zone: Hashable, packets: PacketSet, *, translates: bool) -> PacketSet:
         """Set the conntrack fields of packets, and return those that can begin a new connection."""
         traffic = self._traffic
         fields = self._fields
-        fields.take(fields, [(traffic.source, self.late_source)], packets & self.late)
-        self.late -= packets
+        self.apply_late_source(packets)
         invalid = fields.having(PROTOCOL, packets & traffic.replies, Proto.TCP, Proto.ICMP, Proto.ICMPV6)
         fields.clear(packets, (CT_MARK.key, CT_LABEL.key))
         fields.write(CT_STATE, packets, Ct.TRK | Ct.NEW)

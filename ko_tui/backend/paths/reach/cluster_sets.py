@@ -52,7 +52,7 @@ def senders_of(cluster: Cluster, endpoints: Sequence[Endpoint], family: int) -> 
         addresses = _of_family(endpoint.ips, family)
         place = endpoint.vpc, endpoint.switch, endpoint.cidr, endpoint.gateway
         if addresses and place not in links:
-            networks = (str(cidr) for cidr in parse_networks(endpoint.cidr) if cidr.version == family)
+            networks = (str(each) for each in parse_networks(endpoint.cidr) if each.version == family)
             links[place] = Link(",".join(networks), _gateway_mac(cluster, endpoint, family))
         senders.append(Sender(endpoint.lsp, endpoint.mac, addresses, links.get(place, Link())))
     return senders

@@ -9,18 +9,23 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.gateways.pods import treats_alike
+from ko_tui.backend.paths.diagnosis.cause import rules_selecting
 from ko_tui.backend.paths.reach.likeness import Kinds
 from ko_tui.backend.paths.reach.named_senders import NamedSenders
+from ko_tui.backend.paths.reach.policy_rows import failed_comparison
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.results import Example, Part
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace.connection_check import ConnectionCheck
+from ko_tui.errors import ClusterError
 from ko_tui.ovn.row_names import SECURITY_GROUP_PREFIX
 from ko_tui.ovn.sets.endings import Ending, Fate, Route
-from ko_tui.util.bit_masks import lowest_bit
+from ko_tui.util.bit_masks import lowest_bit, masks_by_key
 
 Endings = tuple[Ending, ...]
 """Those of one connection: one for each next hop that makes a difference."""
@@ -54,6 +59,7 @@ class Examples:
         self._roster = roster
         self._kinds = kinds
         self._named = named
+        self._by_rules: dict[Hashable, dict[Hashable, int]] = {}
         self._shared = defaultdict[Hashable, defaultdict[Hashable, list[_Shared]]](lambda: defaultdict(list))
 
     def parts(self, way: Way, classes: Iterable[tuple[Endings, int]]) -> list[Part]:
@@ -103,19 +109,63 @@ class Examples:
                 other for other in self._roster.members(sources) if _nat_agrees(way, check, source, other)
             )
             receivers = self._roster.bit(way.receiver) or -1
-        for ending in endings:
-            if ending.acl and check.names_rules:
-                if ending.acl.table.is_egress != ending.is_reply:
-                    sources &= self._same_side(source, self._named.by_policy(ending.acl))
-                else:
-                    receivers &= self._same_side(way.receiver, self._named.by_policy(ending.acl))
+        sources &= self._same_side(source, self._other_receivers(way, check))
+        sources &= self._routed_alike(source, way.receiver, endings)
+        receivers &= self._routed_alike(way.receiver, source, endings)
+        if check.names_rules:
+            sources &= self._same_side(source, self._peers(endings, at_receiver=True))
+            receivers &= self._same_side(way.receiver, self._peers(endings, at_receiver=False))
+            for cause in check.causes:
+                sources &= self._selected_alike(way.tracer.cluster, cause, source)
+                receivers &= self._selected_alike(way.tracer.cluster, cause, way.receiver)
         return _Shared(sources, receivers, None if is_plain else example)
+
+    def _other_receivers(self, way: Way, check: ConnectionCheck) -> Iterator[int]:
+        """Yield the pod that gets a request by a route or NAT. The sets do not cover its connection to itself."""
+        for step in check.steps[0][-1:] if check.steps else ():
+            port = step.datapath.ports.get(step.state["outport"])
+            if (
+                port
+                and not port.type
+                and port.name != way.receiver.lsp
+                and not port.name.startswith(NODE_PORT)
+            ):
+                yield self._roster.mask(each for each in self._roster.senders if each.lsp == port.name)
+
+    def _peers(self, endings: Endings, *, at_receiver: bool) -> Iterator[int]:
+        """Yield the peers in the policies that drop the packets at one end."""
+        for ending in endings:
+            if ending.acl and (ending.acl.table.is_egress != ending.is_reply) == at_receiver:
+                yield from self._named.by_policy(ending.acl)
+
+    def _routed_alike(self, end: Endpoint, other: Endpoint, endings: Endings) -> int:
+        """Return the senders that the ``other`` end, if it has routes of its own, reaches as it does an ``end``."""
+        on_switch = self._roster.on_switch
+        if any(ending.acl for ending in endings):
+            return self._same_side(
+                end, [on_switch.get(other.switch, 0)] if other.kind == "attachment" else []
+            )
+        return on_switch[end.switch] if other.kind in ("attachment", "node") and self._roster.bit(end) else -1
+
+    def _selected_alike(self, cluster: Cluster, cause: Finding, end: Endpoint) -> int:
+        """Return the senders that the same rules select as a peer, unless the address sets are known to show that."""
+        peer = cause.facts.get("peer", {})
+        if peer.get("name") != end.key or not (cluster.is_past or failed_comparison(cluster)):
+            return -1
+        key = cause.cause and (cause.cause.kind, cause.cause.path), cause.facts["direction"]
+        if key not in self._by_rules:
+            try:
+                selecting = rules_selecting(cluster, cause)
+                self._by_rules[key] = masks_by_key(map(selecting, self._roster.senders)) if selecting else {}
+            except ClusterError:
+                return self._roster.bit(end) or -1
+        return self._same_side(end, self._by_rules[key].values())
 
     def _alike(self, end: Endpoint, endings: Endings, example: Example, check: ConnectionCheck) -> int:
         """Return the senders that can take the place of one end of a traced connection; 0 if it is not one."""
         roster = self._roster
         bit = roster.bit(end)
-        if not bit or _is_unique(endings, check):
+        if not bit or _is_unique(endings, check) or example.reach.cause_is_named_like(end):
             return bit
         if end.kind == "node" and check.traces_reply:  # its own routes decide whether its packets enter OVN
             return bit
