@@ -180,7 +180,9 @@ class Survey:
         if self._hairpins <= _FEW_HAIRPINS or sender.bit_count() > 1:
             return _UNKNOWN
         with self._space.bounded():
-            return self._evaluation(Extent.HAIRPINS)[1].of_sender(values, lowest_bit(sender)) or _UNKNOWN
+            endings = self._evaluation(Extent.HAIRPINS)[1].of_sender(values, lowest_bit(sender))
+        # With session affinity, the second packet may take another path.
+        return endings if endings and not endings[0].is_indirect else _UNKNOWN
 
     def _own_bits(self, way: Way) -> int:
         """Return the senders that have the address of a backend."""
