@@ -16,7 +16,8 @@ from ko_tui.ovn.sets.labels import Labels
 from ko_tui.ovn.sets.matcher import Matcher
 from ko_tui.ovn.sets.network import Network
 from ko_tui.ovn.sets.pipelines import Pipelines, Visit
-from ko_tui.ovn.sets.space import PacketSet
+from ko_tui.ovn.sets.second_packets import note_second_packets
+from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.sets.stacks import Stacks
 from ko_tui.ovn.sets.traffic import Backends, Traffic
 from ko_tui.util.garbage import gc_paused
@@ -123,6 +124,11 @@ def _exchange(
     traffic.end_as(Ending(Fate.ANSWERED), _returned(traffic, left - requests), arrived)
     received = stacks.received(arrived, requests)
     accepted = stacks.accepted(arrived, received)
+    if extent is not Extent.REQUESTS:
+        balanced = accepted & traffic.chosen[Variable.BACKEND]
+        pipelines.visits += note_second_packets(
+            traffic, pipelines.visits, arrived, balanced, pipelines.checkpoint
+        )
     complete = requests
     if extent is Extent.REPLIES:
         unresolved = stacks.reply(traffic, received)

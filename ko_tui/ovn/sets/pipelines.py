@@ -77,7 +77,7 @@ class Pipelines:
             packets = self._space.union(self._waiting.pop(place))
             if not packets:
                 continue
-            self._checkpoint()
+            self.checkpoint()
             if place.hop > MAX_HOPS or len(self.visits) > MAX_VISITS:
                 self._traffic.end(Fate.UNKNOWN, packets, "loop")
             elif place.table.number == _OUTPUT:
@@ -87,7 +87,7 @@ class Pipelines:
         self.conntrack.apply_late_source(left)
         return left
 
-    def _checkpoint(self) -> None:
+    def checkpoint(self) -> None:
         self._check_cancelled()
         self._space.collect_garbage()
 
@@ -113,7 +113,7 @@ class Pipelines:
         traffic = self._traffic
         visit = Visit(place.table, traffic.fields.copy(), packets, traffic.alive, traffic.replies)
         self.visits.append(visit)
-        classifier = Classifier(Matcher(traffic.network, visit.fields, packets), self._checkpoint)
+        classifier = Classifier(Matcher(traffic.network, visit.fields, packets), self.checkpoint)
         effects = Effects(traffic, self.conntrack, place.table, packets)
         for batch in classifier.batches(traffic.network.levels(place.table)):
             self._note_rules(batch)
@@ -121,7 +121,7 @@ class Pipelines:
                 if fate := self._run_actions(place, batch, effects):
                     self._end(place, batch, fate)
             except UnsupportedError as error:
-                traffic.note_decision(batch)
+                traffic.note_decision(batch, traffic.fields)
                 traffic.end(Fate.UNKNOWN, batch.packets, str(error))
         traffic.end(Fate.DROPPED, classifier.unmatched)
         self.contested |= classifier.contested & visit.alive
@@ -131,12 +131,10 @@ class Pipelines:
             return
         if batch.hits[0][0].next_hop:
             self._traffic.note_route(batch)
-        if denying := [hit for hit in batch.hits if hit[0].denies]:
-            denied = batch.packets & self._space.union(selector for _, selector in denying)
-            self._traffic.note_decision(Batch(denied, denying))
+        self._traffic.note_denials(batch, self._traffic.fields)
 
     def _end(self, place: Place, batch: Batch, fate: Fate) -> None:
-        self._traffic.note_decision(batch)
+        self._traffic.note_decision(batch, self._traffic.fields)
         self._traffic.end(fate, batch.packets)
         if batch.hits[0][0].is_acl:
             self._traffic.alive -= batch.packets

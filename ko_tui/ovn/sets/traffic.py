@@ -50,16 +50,16 @@ class Traffic:
         self.at_client = space.none  # the replies whose output port is that of their client
         self.indirect = space.none
         self.is_hairpin = False
-        self._chosen = defaultdict[Variable, PacketSet](lambda: space.none)
+        self.chosen = defaultdict[Variable, PacketSet](lambda: space.none)
         self._choices: dict[tuple[Variable, int], list[PacketSet]] = {}
         self._flows = Numbering[Flow | None](None)
         self._routes = Numbering(Route())
 
     def begin_choice(self, variable: Variable, packets: PacketSet) -> None:
         """Raise UnsupportedError if a variable has already chosen for some of these packets."""
-        if packets & self._chosen[variable]:
+        if packets & self.chosen[variable]:
             raise UnsupportedError(variable.name.lower())
-        self._chosen[variable] |= packets
+        self.chosen[variable] |= packets
 
     def choose(self, variable: Variable, options: Sequence[T]) -> Iterator[tuple[T, PacketSet]]:
         """Give each option one value of a variable, and the last one all that are left. Raises UnsupportedError."""
@@ -81,12 +81,16 @@ class Traffic:
             _ROUTE, batch.packets, source_of((self._routes.number(r), hit) for r, hit in routes)
         )
 
-    def note_decision(self, batch: Batch) -> None:
+    def note_decision(self, batch: Batch, fields: Fields) -> None:
         """Record that these flows decide about their packets, unless an earlier ACL has."""
-        undecided = self.fields.having(_DECIDER, batch.packets, 0)
-        self.fields.write(
-            _DECIDER, undecided, source_of((self._flows.number(f), hit) for f, hit in batch.hits)
-        )
+        undecided = fields.having(_DECIDER, batch.packets, 0)
+        fields.write(_DECIDER, undecided, source_of((self._flows.number(f), hit) for f, hit in batch.hits))
+
+    def note_denials(self, batch: Batch, fields: Fields) -> None:
+        """Record the decisions of those rules that drop or reject their packets."""
+        if denying := [hit for hit in batch.hits if hit[0].denies]:
+            denied = batch.packets & self.space.union(selector for _, selector in denying)
+            self.note_decision(Batch(denied, denying), fields)
 
     def end(self, fate: Fate, packets: PacketSet, unsupported: str = "") -> None:
         """Record the fate of those packets that are alive."""

@@ -269,6 +269,8 @@ class RandomPods:
         self._nb("create", "Address_Set", "name=vips", 'addresses=["10.96.4.1"]')
         for priority, addresses in enumerate(("$vips", "10.96.5.0/24", "10.96.6.1"), 20000):
             self._nb("acl-add", "net1", "from-lport", str(priority), f"ip4.dst == {addresses}", "drop")
+        second_packets = f"ip4.src == 10.0.0.0/255.0.0.1 && ip4.dst == {{{common[0].ip}, {common[1].ip}}}"
+        self._nb("acl-add", "net1", "from-lport", "19000", second_packets, "drop")
 
     def _nat(self) -> None:
         self._nb("lr-nat-add", ROUTER, "snat", "172.30.0.50", "10.1.0.16/29")

@@ -166,6 +166,16 @@ def test_an_update_evaluates_only_what_a_new_rule_matches(model: ConnectionSets)
     assert again and again <= sets.to(SERVER) & sets.on(Protocol.TCP, 7, 7)
 
 
+def test_an_acl_before_the_load_balancer_drops_the_second_packet(model: ConnectionSets) -> None:
+    known = model.evaluate()
+    member = model.example(model.from_ports(CLIENT) & known.backends.packets & known.with_fate(Fate.DELIVERED))
+    early = next(flow for flow in model.network.acls() if flow.stage == "ls_in_acl" and "ct.inv" in flow.match)
+    change = new_flow(model, f"ip4.dst == {member.backend.partition(':')[0]}", "drop;", early)
+    point = model.space.point(member.values)
+    (ending,) = changed(model, change).evaluate(point).endings.of(point)
+    assert (ending.fate, ending.flow.uuid) == (Fate.DELIVERED, change[1])
+
+
 def test_an_unknown_action_makes_its_packets_unknown(model: ConnectionSets) -> None:
     sets = changed(model, new_flow(model, "tcp.dst == 7", "future_action(1); next;"))
     unknown = sets.evaluate().with_fate(Fate.UNKNOWN) & to_server(sets)
