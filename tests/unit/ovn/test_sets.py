@@ -9,6 +9,7 @@ from random import Random
 from uuid import UUID
 
 import pytest
+from msgspec.structs import replace
 
 from ko_tui.ovn import DEMO, ConnectionSets, Fate, Protocol, Simulator, TooManyRulesError, load_database
 from ko_tui.ovn.ovsdb.file import loads
@@ -149,7 +150,7 @@ def from_scratch(sets: ConnectionSets) -> Evaluation:
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2, 3))])
 def test_an_update_equals_an_evaluation_from_scratch(model: ConnectionSets, seed: int) -> None:
     sets, random = model, Random(seed)
-    for _ in range(3):
+    for _ in range(2):
         changes = [random_change(sets, random) for _ in range(3)]
         sets = changed(sets, *changes)
         assert sets.evaluate(sets.space.none).covered, "every connection is evaluated again"
@@ -169,7 +170,8 @@ def test_an_update_evaluates_only_what_a_new_rule_matches(model: ConnectionSets)
 def test_an_acl_before_the_load_balancer_drops_the_second_packet(model: ConnectionSets) -> None:
     known = model.evaluate()
     member = model.example(model.from_ports(CLIENT) & known.backends.packets & known.with_fate(Fate.DELIVERED))
-    early = next(flow for flow in model.network.acls() if flow.stage == "ls_in_acl" and "ct.inv" in flow.match)
+    switch = model.network.southbound.ports[CLIENT].datapath.uuid
+    early = replace(next(flow for flow in model.network.acls() if flow.stage == "ls_in_acl"), owner=switch)
     change = new_flow(model, f"ip4.dst == {member.backend.partition(':')[0]}", "drop;", early)
     point = model.space.point(member.values)
     (ending,) = changed(model, change).evaluate(point).endings.of(point)

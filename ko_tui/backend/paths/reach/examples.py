@@ -26,10 +26,12 @@ from ko_tui.errors import ClusterError
 from ko_tui.ovn.row_names import SECURITY_GROUP_PREFIX
 from ko_tui.ovn.sets.endings import Ending, Fate, Route
 from ko_tui.util.bit_masks import lowest_bit, masks_by_key
+from ko_tui.util.regex import regex
 
 Endings = tuple[Ending, ...]
 """Those of one connection: one for each next hop that makes a difference."""
 _SECURITY_GROUPS = attrgetter("security_groups")
+_ADDRESS_OR_PORT = regex(r'"[^"]+"|[0-9a-f.:]{7,}')
 _WORKS = (Ending(Fate.DELIVERED),)
 _ABOUT_MEMBERSHIP = frozenset({"no_node_policy", "not_in_group", "no_pod_policy"})
 """The keys of findings that read an address set which no flow names."""
@@ -109,7 +111,9 @@ class Examples:
                 other for other in self._roster.members(sources) if _nat_agrees(way, check, source, other)
             )
             receivers = self._roster.bit(way.receiver) or -1
-        sources &= self._same_side(source, self._other_receivers(way, check))
+        quoted = self._quoted(endings, example.reach)
+        sources &= self._same_side(source, [*quoted, *self._other_receivers(way, check)])
+        receivers &= self._same_side(way.receiver, quoted)
         sources &= self._routed_alike(source, way.receiver, endings)
         receivers &= self._routed_alike(way.receiver, source, endings)
         if check.names_rules:
@@ -119,6 +123,14 @@ class Examples:
                 sources &= self._selected_alike(way.tracer.cluster, cause, source)
                 receivers &= self._selected_alike(way.tracer.cluster, cause, way.receiver)
         return _Shared(sources, receivers, None if is_plain else example)
+
+    def _quoted(self, endings: Endings, reach: Reach) -> list[int]:
+        """Return the bit of each sender in a rule that a reason quotes. There, its name must not be replaced."""
+        rules = (end.flow.match if end.flow and end.flow.is_rule else end.route.match for end in endings)
+        names = {name for rule in rules for name in _ADDRESS_OR_PORT.findall(rule) if name in reach.why}
+        senders = self._roster.senders if any(name.startswith('"') for name in names) else ()
+        ports = (self._roster.bit(sender) for sender in senders if f'"{sender.lsp}"' in names)
+        return [*map(self._roster.with_address, names), *ports]
 
     def _other_receivers(self, way: Way, check: ConnectionCheck) -> Iterator[int]:
         """Yield the pod that gets a request by a route or NAT. The sets do not cover its connection to itself."""
@@ -165,7 +177,7 @@ class Examples:
         """Return the senders that can take the place of one end of a traced connection; 0 if it is not one."""
         roster = self._roster
         bit = roster.bit(end)
-        if not bit or _is_unique(endings, check) or _is_named_by_rule(end, endings, example.reach):
+        if not bit or _is_unique(endings, check) or example.reach.cause_is_named_like(end):
             return bit
         if end.kind == "node" and check.traces_reply:  # its own routes decide whether its packets enter OVN
             return bit
@@ -206,15 +218,6 @@ def _is_unique(endings: Endings, check: ConnectionCheck) -> bool:
         return True
     is_unsent = any(end.fate is Fate.UNRESOLVED and not (end.flow or end.is_reply) for end in endings)
     return (is_unsent and bool(check.steps)) or any(ending.fate is Fate.UNKNOWN for ending in endings)
-
-
-def _is_named_by_rule(end: Endpoint, endings: Endings, reach: Reach) -> bool:
-    """Return whether a reason may quote a rule that has an end's name or address, which must not be replaced."""
-    matches = " ".join(
-        ending.flow.match if ending.flow and ending.flow.is_rule else ending.route.match for ending in endings
-    )
-    is_quoted = any(name in matches and name in reach.why for name in (end.lsp, end.mac, *end.ips) if name)
-    return is_quoted or reach.cause_is_named_like(end)
 
 
 def _nat_agrees(way: Way, check: ConnectionCheck, traced: Endpoint, source: Endpoint) -> bool:
