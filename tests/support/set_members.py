@@ -42,6 +42,12 @@ def hosts_with_outside(southbound: Southbound, family: int) -> Hosts:
     return Hosts(family, [*hosts.senders, *outside], list(destinations))
 
 
+def to_others(sets: ConnectionSets) -> PacketSet:
+    """Return the valid connections to other addresses than the sender's."""
+    own = (sets.from_senders([n]) & sets.to(*sender.addresses) for n, sender in enumerate(sets.hosts.senders))
+    return sets.valid - sets.space.union(own)
+
+
 class Members:
     """Chooses among some connections, so that rare paths are tried about as often as usual ones."""
 
@@ -49,7 +55,7 @@ class Members:
         self._sets = sets
         self._space = sets.space
         self._random = random
-        self._among = sets.valid if among is None else sets.valid & among
+        self._among = to_others(sets) if among is None else among
         self._evaluation = sets.evaluate()
         self._endings = self._evaluation.endings.of(self._among)
         self._with_ending = cache(self._find_ending)
@@ -57,7 +63,7 @@ class Members:
         self._balanced = self._evaluation.backends.packets
 
     def choose(self) -> Connection:
-        """Return a connection to another address than the sender's."""
+        """Return one of the connections. There must be some."""
         random = self._random
         while True:
             packets = self._some_set() & self._among
@@ -66,7 +72,7 @@ class Members:
             member = self._sets.example(packets, near)
             if member and random.random() < 0.4:
                 member = self._at_border(packets, member.values)
-            if member and member.destination not in self._sets.hosts.senders[member.sender].addresses:
+            if member:
                 return member
 
     def _some_set(self) -> PacketSet:

@@ -23,7 +23,7 @@ from tests.lab.differential.frames import Frame
 from tests.lab.differential.real import bindings_of, fate
 from tests.lab.differential.sets import with_any_choice
 from tests.support.set_check import Seen, SetCheck, Simulated, Tally
-from tests.support.set_members import Members, hosts_with_outside
+from tests.support.set_members import Members, hosts_with_outside, to_others
 
 MEMBERS = {4: 35, 6: 15}  # of one cluster, by IP family
 ATTEMPTS = 3  # with session affinity, the first packet only selects the backend
@@ -87,7 +87,7 @@ def _sendable(ovn: DataPlane, sets: ConnectionSets) -> PacketSet:
     protocols = sets.space.union(map(sets.on, (Protocol.TCP, Protocol.UDP, Protocol.ICMP)))
     clients = sets.space.between(Variable.SOURCE_PORT, 1024, MAX_PORT)
     to_containers = sets.reaching(ovn.parents, sets.valid)
-    return (sets.valid & senders & protocols & clients) - sets.stacks.unresolved - to_containers
+    return (to_others(sets) & senders & protocols & clients) - sets.stacks.unresolved - to_containers
 
 
 def _compare(ovn: DataPlane, check: SetCheck, member: Connection, tally: Tally) -> str:

@@ -28,7 +28,7 @@ from tests.lab.differential.random_pods import RandomPods
 from tests.lab.differential.runs import comparable
 from tests.lab.differential.ties import ties_as_in
 from tests.support.set_check import Seen, SetCheck, Simulated, Tally, seen_in
-from tests.support.set_members import Members, hosts_with_outside
+from tests.support.set_members import Members, hosts_with_outside, to_others
 
 MEMBERS = {4: 150, 6: 60}  # of one cluster, by IP family
 _NEW = SimulationOptions(ct=("new",) * 40)
@@ -86,7 +86,7 @@ def build(ovn: ScratchOvn, number: int, random: Random) -> None:
 def _members(simulator: Simulator, random: Random, most: int) -> Iterator[tuple[SetCheck, Connection]]:
     for family, count in MEMBERS.items():
         sets = ConnectionSets(simulator, hosts_with_outside(simulator.southbound, family))
-        if sets.valid:
+        if to_others(sets):
             check, members = SetCheck(simulator, sets), Members(sets, random)
             yield from ((check, members.choose()) for _ in range(min(count, most)))
 

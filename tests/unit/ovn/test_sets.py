@@ -169,7 +169,9 @@ def test_an_update_evaluates_only_what_a_new_rule_matches(model: ConnectionSets)
 
 def test_an_acl_before_the_load_balancer_drops_the_second_packet(model: ConnectionSets) -> None:
     known = model.evaluate()
-    member = model.example(model.from_ports(CLIENT) & known.backends.packets & known.with_fate(Fate.DELIVERED))
+    member = model.example(
+        model.from_ports(CLIENT) & known.backends.packets & known.with_fate(Fate.DELIVERED)
+    )
     switch = model.network.southbound.ports[CLIENT].datapath.uuid
     early = replace(next(flow for flow in model.network.acls() if flow.stage == "ls_in_acl"), owner=switch)
     change = new_flow(model, f"ip4.dst == {member.backend.partition(':')[0]}", "drop;", early)
