@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from ko_tui.ovn import DEMO, ConnectionSets, Fate, Protocol, Simulator, TooManyRulesError, load_database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.flows import Flow
 from ko_tui.ovn.sets.network import Network
@@ -174,7 +175,9 @@ def test_an_acl_before_the_load_balancer_drops_the_second_packet(model: Connecti
     )
     switch = model.network.southbound.ports[CLIENT].datapath.uuid
     early = replace(next(flow for flow in model.network.acls() if flow.stage == "ls_in_acl"), owner=switch)
-    change = new_flow(model, f"ip4.dst == {member.backend.partition(':')[0]}", "drop;", early)
+    change = new_flow(
+        model, f'inport == "{CLIENT}" && ip4.dst == {split_port(member.backend)[0]}', "drop;", early
+    )
     point = model.space.point(member.values)
     (ending,) = changed(model, change).evaluate(point).endings.of(point)
     assert (ending.fate, ending.flow.uuid) == (Fate.DELIVERED, change[1])
