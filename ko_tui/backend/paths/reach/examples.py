@@ -32,6 +32,7 @@ Endings = tuple[Ending, ...]
 """Those of one connection: one for each next hop that makes a difference."""
 _SECURITY_GROUPS = attrgetter("security_groups")
 _ADDRESS_OR_PORT = regex(r'"[^"]+"|[0-9a-f.:]{7,}')
+_MAY_RETURN = (Fate.ANSWERED, Fate.DROPPED)  # OVN itself sends a reply or a reset to the source
 _WORKS = (Ending(Fate.DELIVERED),)
 _ABOUT_MEMBERSHIP = frozenset({"no_node_policy", "not_in_group", "no_pod_policy"})
 """The keys of findings that read an address set which no flow names."""
@@ -112,7 +113,7 @@ class Examples:
             )
             receivers = self._roster.bit(way.receiver) or -1
         quoted = self._quoted(endings, example.reach)
-        sources &= self._same_side(source, [*quoted, *self._other_receivers(way, check)])
+        sources &= self._same_side(source, [*quoted, *self._other_receivers(way, endings, check)])
         receivers &= self._same_side(way.receiver, quoted)
         sources &= self._routed_alike(source, way.receiver, endings)
         receivers &= self._routed_alike(way.receiver, source, endings)
@@ -132,17 +133,14 @@ class Examples:
         ports = (self._roster.bit(sender) for sender in senders if f'"{sender.lsp}"' in names)
         return [*map(self._roster.with_address, names), *ports]
 
-    def _other_receivers(self, way: Way, check: ConnectionCheck) -> Iterator[int]:
+    def _other_receivers(self, way: Way, endings: Endings, check: ConnectionCheck) -> Iterator[int]:
         """Yield the pod that gets a request by a route or NAT. The sets do not cover its connection to itself."""
-        for step in check.steps[0][-1:] if check.steps else ():
-            port = step.datapath.ports.get(step.state["outport"])
-            if (
-                port
-                and not port.type
-                and port.name != way.receiver.lsp
-                and not port.name.startswith(NODE_PORT)
-            ):
-                yield self._roster.mask(each for each in self._roster.senders if each.lsp == port.name)
+        if not check.steps or all(end.fate in _MAY_RETURN and not end.is_reply for end in endings):
+            return
+        last = check.steps[0][-1]
+        port = last.datapath.ports.get(last.state["outport"])
+        if port and not port.type and port.name != way.receiver.lsp and not port.name.startswith(NODE_PORT):
+            yield self._roster.mask(each for each in self._roster.senders if each.lsp == port.name)
 
     def _peers(self, endings: Endings, *, at_receiver: bool) -> Iterator[int]:
         """Yield the peers in the policies that drop the packets at one end."""
