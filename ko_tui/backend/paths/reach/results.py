@@ -95,7 +95,7 @@ class Results(Struct, frozen=True, dict=True):
 
     def with_copies(self, originals: Mapping[int, int]) -> Results:
         """Return the results with further sources. The bit of each is mapped to that of one with the same result."""
-        copies = []
+        copies: list[Example] = []
         for copy, original in originals.items():
             results = self.only(original)
             is_egress = any(example.is_egress for mask, example in results.parts() if mask)
