@@ -15,6 +15,6 @@ pytestmark = pytest.mark.skipif(bool(missing), reason=f"not installed: {missing}
 
 @pytest.mark.parametrize(("run", "count"), [(sets.run, 60), (real_sets.run, 15)], ids=["ovn-trace", "real"])
 def test_members_end_as_their_sets(run: Callable[[int, int], dict[str, Tally]], count: int) -> None:
-    for tally in run(count, 2).values():
+    for tally in run(count, 8).values():
         assert not tally.wrong, tally.wrong[0]
         assert tally.agreed["delivered"]
