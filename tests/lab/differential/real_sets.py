@@ -78,6 +78,8 @@ def _broken_binding(check: SetCheck, member: Connection) -> str:
         )
         if reasons := {outcome.reason for outcome in trace.outcomes} & {UNBOUND, UNCONNECTED}:
             return reasons.pop()
+        if any(map(bindings_of(check.simulator).localnet_of_external, trace.outputs)):
+            return "external port"  # it leaves by the localnet port
     return ""
 
 
