@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from unittest import mock
 
 import pytest
 
@@ -14,6 +15,7 @@ from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.paths.reach import reachability as tracing
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.result import Reach, renamed
+from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace import gateway
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -274,3 +276,16 @@ def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.Captu
     )
     main([ON_MODEL, "reach", "8.8.8.8", "tcp", "443"])
     assert "  No route.\n" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("packet", ["10.16.0.1 icmp", "prod/api-6b9f7 tcp 81", "default/server tcp 80"])
+def test_sources_with_the_same_ending_share_a_trace(
+    model: Cluster, packet: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
+    with mock.patch.object(
+        DestinationTracer, "trace", autospec=True, side_effect=DestinationTracer.trace
+    ) as trace:
+        results = reached(model, packet)
+    in_subnet = [result.source for result in results.values() if result.source.switch == "ovn-default"]
+    assert sum(call.args[1] in in_subnet for call in trace.call_args_list) <= len(in_subnet) / 2
