@@ -27,6 +27,7 @@ T = TypeVar("T")
 
 IGNORE_PINGS = {4: "net.ipv4.icmp_echo_ignore_all", 6: "net.ipv6.icmp.echo_ignore_all"}
 _IPVS_DEVICE = "kube-ipvs0"  # without it, ipvsadm would only load its kernel module
+_NO_XFRM = "Cannot open netlink socket"
 _PARSE_ROUTES = {family: partial(parse_routes, family=family) for family in (4, 6)}
 
 
@@ -69,13 +70,23 @@ class Stack(Struct, frozen=True):
         """Return whether echo requests get no reply."""
         return bool(self._read(int, "cat", f"/proc/sys/{IGNORE_PINGS[self.family].replace('.', '/')}"))
 
+    def default_ttl(self) -> int:
+        """Return the TTL with which IPv4 packets start."""
+        return self._read(int, "cat", "/proc/sys/net/ipv4/ip_default_ttl")
+
+    def xfrm_policies(self) -> str:
+        """Return the IPsec policies, as ip-xfrm(8) prints them."""
+        try:
+            return self.run("ip", "xfrm", "policy").stdout
+        except UnreadError as error:
+            if _NO_XFRM in error.reason:
+                return ""
+            raise
+
     def tables(self, name: str) -> Sequence[Table]:
         """Return the table of each variant of iptables that has one with this name."""
-        return [
-            table
-            for table in self.model.read(_tables, self, () if self.netns else (name,))
-            if table.name == name
-        ]
+        text = read_iptables(self.run, self.family, () if self.netns else (name,))
+        return [table for table in self._parse(parse_tables, text, "iptables-save") if table.name == name]
 
     def ipsets(self) -> Mapping[str, IpSet]:
         """Return the sets that iptables rules can refer to."""
@@ -125,10 +136,10 @@ class Stack(Struct, frozen=True):
             self.device_settings,
             self.nft_tables,
             self.qdiscs,
+            self.xfrm_policies,
+            self.default_ttl if self.netns else self.ipsets,
             *(partial(self.tables, name) for name in FILTERING_TABLES),
         ]
-        if not self.netns:
-            reads.append(self.ipsets)
         if protocol:
             reads += (
                 partial(self.tables, "nat"),
@@ -147,18 +158,18 @@ class Stack(Struct, frozen=True):
         return self.run("ip", f"-{self.family}", "neigh").stdout
 
     def _read(self, parse: Callable[[str], T], *argv: str) -> T:
-        parsed: T = self.model.read(_parsed, self, parse, argv)
+        return self._parse(parse, self.run(*argv).stdout, argv[0])
+
+    def _parse(self, parse: Callable[[str], T], text: str, program: str) -> T:
+        """Parse an output once. Each command is a fact of its own, so that an update repeats all in one exec."""
+        try:
+            parsed: T = self.model.read(_parsed, parse, text)
+        except ValueError:
+            raise UnreadError(
+                tr("The output of {program} has an unknown format.", program=program), node=self.node
+            ) from None
         return parsed
 
 
-def _parsed(model: Model, stack: Stack, parse: Callable[[str], T], argv: Sequence[str]) -> T:
-    try:
-        return parse(stack.run(*argv).stdout)
-    except ValueError:
-        raise UnreadError(
-            tr("The output of {program} has an unknown format.", program=argv[0]), node=stack.node
-        ) from None
-
-
-def _tables(model: Model, stack: Stack, names: Sequence[str]) -> Sequence[Table]:
-    return parse_tables(read_iptables(stack.run, stack.family, names))
+def _parsed(model: Model, parse: Callable[[str], T], text: str) -> T:
+    return parse(text)
