@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 from random import Random
-
-import pytest
 
 from ko_tui.ovn.output.trace_model import recirculations
 from ko_tui.ovn.ovsdb.file import loads
@@ -16,15 +12,14 @@ from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from tests.lab.differential.dataplane import DataPlane
 from tests.lab.differential.layout import lay_out
 from tests.lab.differential.packets import Request
+from tests.lab.differential.programs import needs_dataplane
 from tests.lab.differential.real import ATTEMPTS, bindings_of, judge, send, told
 
 SEED = 9
 PACKETS = 120
 SECONDS = 40  # a slow machine judges fewer packets, not for longer
 
-PROGRAMS = ("ovn-northd", "ovn-controller", "ovs-vswitchd")
-missing = [name for name in PROGRAMS if shutil.which(name, path=f"{os.environ['PATH']}:/usr/sbin") is None]
-pytestmark = pytest.mark.skipif(bool(missing), reason=f"not installed: {missing}")
+pytestmark = needs_dataplane
 
 
 def test_sent_packets_fare_as_the_verdict_says() -> None:

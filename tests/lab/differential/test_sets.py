@@ -7,10 +7,10 @@ from collections.abc import Callable
 import pytest
 
 from tests.lab.differential import real_sets, sets
-from tests.lab.differential.test_real import missing
+from tests.lab.differential.programs import needs_dataplane
 from tests.support.set_check import Tally
 
-pytestmark = pytest.mark.skipif(bool(missing), reason=f"not installed: {missing}")
+pytestmark = needs_dataplane
 
 
 @pytest.mark.parametrize(("run", "count"), [(sets.run, 60), (real_sets.run, 15)], ids=["ovn-trace", "real"])

@@ -185,7 +185,8 @@ def test_a_running_sender_without_a_port_cannot_connect() -> None:
     session = without_port("client.default")
     trace = TraceQuery(("default/client", "default/server")).run(session)
     assert trace.ok is False and trace.findings[0].next_step.endswith("why default/client")
-    assert ReachQuery(("default/server",), sources="~^default/client$").run(session).ok is False
+    assert ReachQuery(("default/server", "icmp"), sources="~^default/client$").run(session).ok is False
+    assert ReachQuery(("default/server",), sources="~^default/client$").run(session).ok is None  # all ports
 
 
 @pytest.mark.parametrize("doubt", ["new pod", "stale copy"])
