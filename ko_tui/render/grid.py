@@ -5,15 +5,16 @@ from __future__ import annotations
 import csv
 import io
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, TypeVar
 
 from rich.cells import cell_len
 
 from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, failure_reasons, group_names
 from ko_tui.backend.paths.reach.result import Reach, ReachState
-from ko_tui.i18n import N_, plural, tr
+from ko_tui.i18n import N_, english, plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, spaced, warnings
+from ko_tui.render.open_ports import open_ports_lines
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.reach import reach_groups, reach_lines, reach_reason, reach_state, state_word
 from ko_tui.util.escaping import visible
@@ -28,6 +29,7 @@ HEADINGS: dict[str, str] = {
     "pod": N_("POD"),
 }
 
+T = TypeVar("T")
 _MIN_NAME_WIDTH = 9
 _MAX_NAME_WIDTH = 24
 _MIN_CELL_WIDTH = 4
@@ -40,7 +42,9 @@ _MAX_REASONS = 3
 
 
 def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable[Block]:
-    """Render the result of ``reach``: the sources of one destination, or the grid."""
+    """Render the result of ``reach``: open ports, the sources of one destination, or the grid."""
+    if result.open:
+        return open_ports_lines(result.open, lists_all=query.all)
     if query.words:
         max_names = len(result.sources) if query.all else _MAX_NAMED_SOURCES
         return [*reach_lines(result.sources, max_names), *_trace_advice(result, query, page)]
@@ -64,8 +68,7 @@ def _grid_summary(result: ReachResult) -> Line:
     """Return how many Services have connections that fail by a fault, or else whether all are known."""
     faults = (ReachState.FAILS, ReachState.PARTLY)
     failing = sum(
-        any(state in faults for cell in column.cells(result.grouping).values() for state, _ in cell.states)
-        for column in result.columns
+        any(reach.state in faults for _, reach in column.results.by_state) for column in result.columns
     )
     if failing:
         text = tr(
@@ -160,17 +163,15 @@ def grid_lines(columns: Sequence[GridColumn], by: Grouping, width: int) -> list[
     """
     names = group_names(columns, by)
     titles = [column.target.title for column in columns]
+    cells = [column.cells(by) for column in columns]
     if len(names) <= len(columns):
-        first = _table_column(tr("SERVICE"), map(_label, titles))
-        others = [
-            _table_column(name, (cell_line(column.cells(by).get(name)) for column in columns))
-            for name in names
-        ]
+        first = _table_column(tr("SERVICE"), titles, _label)
+        others = [_table_column(name, [each.get(name) for each in cells], cell_line) for name in names]
     else:
-        first = _table_column(tr(HEADINGS[by]), map(_label, names))
+        first = _table_column(tr(HEADINGS[by]), names, _label)
         others = [
-            _table_column(column.target.title, (cell_line(column.cells(by).get(name)) for name in names))
-            for column in columns
+            _table_column(title, list(map(each.get, names)), cell_line)
+            for title, each in zip(titles, cells, strict=True)
         ]
     lines: list[Line] = []
     for table in _split_columns(first, others, width):
@@ -182,11 +183,14 @@ def _label(name: str, tone: Tone = "name") -> Line:
     return [(cut(visible(name), _MAX_NAME_WIDTH, middle=True), tone)]
 
 
-def _table_column(heading: str, cells: Iterable[Line]) -> list[Line]:
-    """Return a heading and its cells, padded to the same width and followed by a gap."""
-    lines = [_label(heading, "head"), *cells]
+def _table_column(heading: str, cells: Sequence[T], render: Callable[[T], Line]) -> list[Line]:
+    """Return a heading and its cells, padded to the same width and followed by a gap. Most cells are equal."""
+    distinct = list(set(cells))
+    lines = [_label(heading, "head"), *map(render, distinct)]
     width = max(cell_len(plain(line)) for line in lines) + len(_GAP)
-    return [[*line, (" " * (width - cell_len(plain(line))), "")] for line in lines]
+    filled: list[Line] = [[*line, (" " * (width - cell_len(plain(line))), "")] for line in lines]
+    line_of = dict(zip(distinct, filled[1:], strict=True))
+    return [filled[0], *map(line_of.__getitem__, cells)]
 
 
 def _split_columns(first: list[Line], others: Iterable[list[Line]], width: int) -> Iterator[list[list[Line]]]:
@@ -207,13 +211,13 @@ def reason_lines(columns: Sequence[GridColumn], limit: int | None) -> list[Line]
     counts: Counter[tuple[ReachState, str]] = Counter()
     titles: dict[tuple[ReachState, str], list[str]] = {}
     for column in columns:
-        found = Counter((reach.state, reach.why) for reach in column.results if not reach.reached)
+        found = column.results.reasons()
         if column.problem:
             found[ReachState.UNKNOWN, column.problem] = 1
         counts.update(found)
         for reason in found:
             titles.setdefault(reason, []).append(column.target.title)
-    shown = sorted(counts, key=lambda reason: (reason[0], -counts[reason]))[:limit]
+    shown = sorted(counts, key=lambda reason: (reason[0], -counts[reason], english(reason[1])))[:limit]
     lines: list[Line] = [
         [
             state_word(state),

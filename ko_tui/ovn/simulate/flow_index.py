@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from functools import cache
 from sys import intern
 
@@ -151,15 +151,6 @@ class FlowTable:
     def flows(self) -> list[CompiledFlow]:
         """Load and return the flows, without those for ARP and neighbour discovery until a packet needs them."""
         return list(map(self._load, self._uuids))
-
-    def flows_where(self, accepts: Callable[[str], object]) -> list[CompiledFlow]:
-        """Return those of ``flows`` whose match is accepted. The others are not kept in memory."""
-        return [self._load(uuid) for uuid in self._uuids if accepts(self._body(uuid).match)]
-
-    def loaded_for(self, state: State) -> dict[str, CompiledFlow]:
-        """Return the loaded flows by UUID, oldest first. The rest of ``flows`` need an address the packet lacks."""
-        self._classifier.load_for(state)
-        return self._loaded
 
     def all_flows(self) -> list[CompiledFlow]:
         """Return all flows, including those for ARP and neighbour discovery."""
@@ -321,7 +312,7 @@ class FlowIndex:
         self.rows = southbound.database.table("Logical_Flow")
         self.mask = mask_for(len(self.rows))
         self._row_places: RowPlaces | None = None
-        self._flows_by_owner = locate_flows(self.rows) if flows_by_owner is None else flows_by_owner
+        self.flows_by_owner = locate_flows(self.rows) if flows_by_owner is None else flows_by_owner
         self._groups: dict[str, list[str]] = {}  # datapath -> datapath groups
         self._stages: dict[tuple[str, str, int], FlowTable] = {}
         self._scopes: dict[str, Scope] = {}
@@ -343,7 +334,7 @@ class FlowIndex:
         """
         if len(flows) > len(self.rows):
             return FlowIndex(southbound)
-        flows_by_owner = dict(self._flows_by_owner)
+        flows_by_owner = dict(self.flows_by_owner)
         copied = set[str]()
         rows = southbound.database.table("Logical_Flow")
         touched: dict[tuple[str, StageKey], set[str]] = {}
@@ -381,7 +372,7 @@ class FlowIndex:
             for owner in (datapath, *previous._groups.get(datapath, ())):
                 if (owner, key) in touched:
                     changed |= touched[owner, key]
-                    present.update(self._flows_by_owner[owner].get(key, ()))
+                    present.update(self.flows_by_owner[owner].get(key, ()))
             if changed:
                 stage.remove(changed)
             stage.index = self
@@ -395,7 +386,7 @@ class FlowIndex:
         if stage is None:
             stage = self._stages[key] = FlowTable(self, datapath, pipeline, table)
             tables_by_owner = (
-                self._flows_by_owner.get(owner, {})
+                self.flows_by_owner.get(owner, {})
                 for owner in (datapath.uuid, *self._groups.get(datapath.uuid, ()))
             )
             stage.add(uuid for owner in tables_by_owner for uuid in owner.get((pipeline, table), ()))

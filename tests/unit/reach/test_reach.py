@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from unittest import mock
 
 import pytest
 
@@ -13,7 +14,8 @@ from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.paths.reach import reachability as tracing
 from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.reach.result import Reach, as_seen_from
+from ko_tui.backend.paths.reach.result import Reach, renamed
+from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace import gateway
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -177,7 +179,7 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     other = Endpoint("pod", "b", "ns", ips=("10.0.0.10",), lsp="b.ns")
     why = tr("Port {port} may not send from {address}.", port="a.ns", address="10.0.0.1")
     known = Reach.blocked(one, "port_security", why, ObjectRef("Pod", "a", namespace="ns"))
-    seen = as_seen_from(known, other)
+    seen = renamed(known, other)
     assert seen.why == "Port b.ns may not send from 10.0.0.10."
     assert seen.cause is not None and seen.cause.path == "ns/b"
 
@@ -207,9 +209,9 @@ def test_it_stops_when_told_and_needs_somebody(model: Cluster) -> None:
 def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_peered(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    main([ON_MODEL, "reach", "default/web-0", "--from", "~^vpc2/tenant-a"])
+    main([ON_MODEL, "trace", "vpc2/tenant-a", "default/web-0"])
     assert "no port given: this is a ping. To test a port, add it: tcp 8080" in capsys.readouterr().err
-    main([ON_MODEL, "reach", "prod/db-0", "--from", "~^vpc2/tenant-a"])
+    main([ON_MODEL, "trace", "vpc2/tenant-a", "prod/db-0"])
     assert "add it: tcp 5432" in capsys.readouterr().err, "what its security group allows"
     main([ON_MODEL, "trace", "default/client", "vpc2/tenant-a", "icmp"])
     said = capsys.readouterr()
@@ -274,3 +276,16 @@ def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.Captu
     )
     main([ON_MODEL, "reach", "8.8.8.8", "tcp", "443"])
     assert "  No route.\n" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("packet", ["10.16.0.1 icmp", "prod/api-6b9f7 tcp 81", "default/server tcp 80"])
+def test_sources_with_the_same_ending_share_a_trace(
+    model: Cluster, packet: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
+    with mock.patch.object(
+        DestinationTracer, "trace", autospec=True, side_effect=DestinationTracer.trace
+    ) as trace:
+        results = reached(model, packet)
+    in_subnet = [result.source for result in results.values() if result.source.switch == "ovn-default"]
+    assert sum(call.args[1] in in_subnet for call in trace.call_args_list) <= len(in_subnet) / 2

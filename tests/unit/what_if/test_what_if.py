@@ -22,7 +22,7 @@ from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.backend.network.writers.notes import missing_object_notes
 from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState
-from ko_tui.backend.paths.reach.port_partition import PortRange
+from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol
@@ -67,7 +67,7 @@ def test_a_policy_that_no_longer_drops(model: Cluster) -> None:
 
 def test_the_same_flows_change_nothing(model: Cluster) -> None:
     result = compared(model, model.database("sb"), ["default/client", "default/server"])
-    assert (result.effects, result.compared) == ([], 0)
+    assert result.effects == []
     assert [plain(line) for line in comparison_lines(result)] == ["No connection changes."]
 
 

@@ -68,7 +68,7 @@ class ConnectionCheck:
         self._known = known
         self._cancel = cancel
         self.names_rules = names_rules
-        self._traces_reply = traces_reply
+        self.traces_reply = traces_reply
         self._traces_arp = traces_arp
         self.steps: list[Sequence[Step]] = []  # the tables visited, for each simulation
         self.gateways: list[GatewayPass] = []  # that the packets reached
@@ -101,7 +101,7 @@ class ConnectionCheck:
             self.gateways.append(gateway)
         if problem := self._why_not_delivered(result) or self._problem_behind_gateway(result):
             return problem
-        if gateway is not None or not self._traces_reply:
+        if gateway is not None or not self.traces_reply:
             return None  # a reply through the gateway is not traced
         path = trace_return_path(self._cluster, result, known=self._known, run=self._simulate_reply)
         if self._traces_arp and (loss := self._why_unresolved(result, path)):
@@ -119,11 +119,10 @@ class ConnectionCheck:
                 return loss
         return None
 
-    def check_backend(self, first: TraceResult | TracePlan, backend: str) -> BackendCheck:
+    def check_backend(self, first: TraceResult, backend: str) -> BackendCheck:
         """Return whether the endpoint ``ADDRESS:PORT`` of a Service responds.
 
-        ``first`` is a trace to the Service, which is used again if its packet went to this endpoint. If OVN is known
-        to balance the packet, its plan is enough.
+        ``first`` is a trace to the Service, which is used again if its packet went to this endpoint.
         """
         try:
             result = self._to_backend(first, backend)
@@ -135,9 +134,7 @@ class ConnectionCheck:
             return BackendCheck(for_any_source(diagnosis.deciding), is_open=True)
         return BackendCheck(problem, is_open=problem is not None and problem.verdict is Verdict.UNKNOWN)
 
-    def _to_backend(self, first: TraceResult | TracePlan, backend: str) -> TraceResult:
-        if isinstance(first, TracePlan):
-            return self.simulate(replace(first, lb_dst=backend))
+    def _to_backend(self, first: TraceResult, backend: str) -> TraceResult:
         if proxied := first.plan.proxied:
             if went_to(first, backend):
                 return first
