@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.render.connectivity import connectivity_lines, unreadable_text
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines
+from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.render.port_ranges import ports_text
 from ko_tui.util.escaping import visible
 
@@ -55,7 +55,7 @@ class _Entry(NamedTuple):
         return self.sources if self.is_incoming else self.destinations
 
 
-_Group = tuple[frozenset["Endpoint"], list[_Entry]]
+_Group = tuple[set["Endpoint"], list[_Entry]]
 """A subject with its entries."""
 
 
@@ -88,7 +88,7 @@ def comparison_lines(
     lines += text_lines(*comparison.selected)
     lines += text_lines(*comparison.notes, *map(unreadable_text, comparison.findings), tone="warn")
     listed = [entry for entry in entries if entry.kind == "lost" or not losses_only]
-    for subject, changes in _merge_alike(_by_subject(listed), limit):
+    for subject, changes in _by_subject(listed, limit):
         lines += [BLANK, [(visible(_names(subject, limit)), "name")]]
         lines += [_entry_line(entry, limit, is_plural=len(subject) > 1) for entry in changes]
     return lines
@@ -145,25 +145,20 @@ def _summary(entries: Sequence[_Entry]) -> str:
     return f"{summary[:1].upper()}{summary[1:]}."
 
 
-def _by_subject(entries: Iterable[_Entry]) -> list[_Group]:
-    """Group the entries by their subjects. Losses come first, both among the groups and within each."""
-    groups: dict[frozenset[Endpoint], list[_Entry]] = {}
-    for entry in entries:
-        groups.setdefault(entry.subject, []).append(entry)
+def _by_subject(entries: Sequence[_Entry], limit: int) -> list[_Group]:
+    """Group the endpoints that have the same lines. Losses come first, both among the groups and within each."""
     kinds = list(_SIGNS)
-    for group in groups.values():
-        group.sort(key=lambda entry: (kinds.index(entry.kind), not entry.is_incoming, -entry.pair_count))
-    return sorted(groups.items(), key=lambda group: group[1][0].kind != "lost")
-
-
-def _merge_alike(groups: Iterable[_Group], limit: int) -> list[_Group]:
-    """Merge the groups that would print the same lines, because their peers are only counted."""
-    merged: dict[tuple[Piece, ...], _Group] = {}
-    for subject, entries in groups:
-        text = tuple(piece for entry in entries for piece in _entry_line(entry, limit, is_plural=True))
-        earlier = merged[text][0] if text in merged else subject
-        merged[text] = (earlier | subject, entries)
-    return list(merged.values())
+    lines = {entry: tuple(_entry_line(entry, limit, is_plural=True)) for entry in entries}
+    entries_of = defaultdict["Endpoint", list[_Entry]](list)
+    for entry in entries:
+        for endpoint in sorted(entry.subject, key=lambda endpoint: endpoint.key):
+            entries_of[endpoint].append(entry)
+    groups: dict[Hashable, _Group] = {}
+    for endpoint, own in entries_of.items():
+        own.sort(key=lambda entry: (kinds.index(entry.kind), not entry.is_incoming, -len(entry.peers)))
+        members, _ = groups.setdefault(tuple(lines[entry] for entry in own), (set(), own))
+        members.add(endpoint)
+    return sorted(groups.values(), key=lambda group: group[1][0].kind != "lost")
 
 
 def _entry_line(entry: _Entry, limit: int, *, is_plural: bool) -> Line:

@@ -62,3 +62,11 @@ def model_in_kernel(*rows: Change) -> Cluster:
     chassis = changed_model().rows("sb", "Chassis", ("_uuid",)).value
     settings = {"other_config": ["map", [["datapath-type", "system"]]]}
     return changed_model(*(("sb", "Chassis", str(row["_uuid"]), settings) for row in chassis), *rows)
+
+
+def model_with_early_drop(addresses: str) -> Cluster:
+    """Open it with an ACL before the load balancer that drops the packets of default/server to some addresses."""
+    where = ("priority=3003", 'match="reg0[9] == 1 && (inport == @ovn.sg.kubeovn_deny_all && ip)"')
+    (row,) = changed_model().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
+    match = f'reg0[9] == 1 && (inport == "server.default" && ip4.dst == {addresses})'
+    return changed_model(("sb", "Logical_Flow", str(row["_uuid"]), {"match": match}))

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, parse_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
 from ko_tui.ovn.sets.changes import changed_flows, has_same_topology, keep_unchanged_tables
+from ko_tui.ovn.sets.endings import Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.fields import INPORT, OUTPORT
 from ko_tui.ovn.sets.hosts import Hosts, address_number
@@ -184,6 +185,13 @@ class ConnectionSets:
             arrival.fields.same(self.stacks.first, [(OUTPORT, INPORT)], arrival.packets & connections)
             for arrival in self.evaluate(connections, extent).arrivals
         )
+
+    def stalled(self, evaluation: Evaluation) -> PacketSet:
+        """Return the connections whose first packet arrives, but not the second. For UDP, one is enough."""
+        endings = evaluation.endings.where(
+            lambda ending: ending.fate in (Fate.DELIVERED, Fate.FORWARDED) and ending.flow
+        )
+        return endings.packets - self.on(Protocol.UDP)
 
     def example(
         self, connections: PacketSet, near: Mapping[Variable, int] = {}, extent: Extent = Extent.REPLIES

@@ -34,8 +34,8 @@ class Ending(Struct, frozen=True, cache_hash=True):
     ``flow`` decides about a packet that is not sent on. ``port`` gets a forwarded one. ``is_indirect`` is for a path
     with a gateway node, ECMP, session affinity or a router's NAT. ``datapath`` and ``route`` are left out for a direct
     delivery, and for an ACL that explains itself. ``unsupported`` is the action or field behind an unknown fate.
-    ``snat`` is the source address that a router has given to the packet, as a number. If a delivered connection has a
-    ``flow``, that ACL drops its second packet.
+    ``snat`` is the source address that a router has given to the packet, as a number. If a delivered or forwarded
+    connection has a ``flow``, that ACL drops its second packet.
     """
 
     fate: Fate

@@ -125,7 +125,7 @@ def _exchange(
     received = stacks.received(arrived, requests)
     accepted = stacks.accepted(arrived, received)
     if extent is not Extent.REQUESTS:
-        balanced = accepted & traffic.chosen[Variable.BACKEND]
+        balanced = received & traffic.chosen[Variable.BACKEND]
         pipelines.visits += note_second_packets(
             traffic, pipelines.visits, arrived, balanced, pipelines.checkpoint
         )

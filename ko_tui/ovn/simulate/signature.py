@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import socket
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import cache, lru_cache
 
 from ko_tui.ovn.language.lexer import parse_number
@@ -32,8 +32,10 @@ _ADDRESS_TERM = regex(
     r" == (?:([0-9.]{7,15})|((?:[0-9a-f]{2}:){5}[0-9a-f]{2})|([0-9a-f:]*:[0-9a-f:]+))(?: &&|\Z)"
 )
 _NOT_A_PLAIN_CONJUNCTION = regex(r"[|(\\]|/[/*]")  # alternatives, nesting, escapes or comments
+_SHARED_FLOWS = 8192  # matches to remember: all switches have the same flows for Services
 
 
+@lru_cache(_SHARED_FLOWS)
 def required_address(match: str, version: OvnVersion) -> tuple[Dimension, int] | None:
     """Return a field and the address that a packet must have in it, if that is plain from the text of a match.
 
@@ -96,8 +98,9 @@ def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | N
     return dimensions, values
 
 
-def _equalities(match: str, version: OvnVersion) -> Iterator[tuple[FieldLocation, str]]:
-    """Yield the field and the constant's text for each top-level ``==`` with a single value.
+@lru_cache(_SHARED_FLOWS)
+def _equalities(match: str, version: OvnVersion) -> Sequence[tuple[FieldLocation, str]]:
+    """Return the field and the constant's text for each top-level ``==`` with a single value.
 
     Matches that differ only in their constants are parsed once, because a cluster has thousands of them.
     """
@@ -107,12 +110,10 @@ def _equalities(match: str, version: OvnVersion) -> Iterator[tuple[FieldLocation
     if shape not in shapes:
         tree = parse_or_none(match, version)
         if tree is None:
-            return
+            return ()
         shapes[shape] = list(_required(tree, len(parts) // 2, version))
-    for position, location in shapes[shape]:
-        text = parts[position].strip("{ }")
-        if not _SEVERAL.search(text):
-            yield location, text
+    constants = ((location, parts[position].strip("{ }")) for position, location in shapes[shape])
+    return [(location, text) for location, text in constants if not _SEVERAL.search(text)]
 
 
 @cache

@@ -36,7 +36,7 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace.stages import trace_lines
-from tests.support.changed_model import NO_NODE, Change, changed_model
+from tests.support.changed_model import NO_NODE, Change, changed_model, model_with_early_drop
 from tests.support.saved import MODEL_FILE, uncached
 
 GATEWAY = "cr-ovn-cluster-ovn-external"
@@ -361,10 +361,7 @@ def test_a_port_that_another_node_has_claimed_is_told() -> None:
 @pytest.mark.parametrize("address", ["10.16.0.10", "10.16.0.12", "10.16.0.13"])
 def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address: str) -> None:
     """The first has the Service's address at the ACLs, every other that of the endpoint."""
-    where = ("priority=3003", 'match="reg0[9] == 1 && (inport == @ovn.sg.kubeovn_deny_all && ip)"')
-    (row,) = changed_model().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
-    match = f'reg0[9] == 1 && (inport == "server.default" && ip4.dst == {address})'
-    session = changed_model(("sb", "Logical_Flow", str(row["_uuid"]), {"match": match}))
+    session = model_with_early_drop(address)
     explained = traced(session, "default/server svc/default/web tcp 80").explained
     assert explained.headline == "2 of 3 endpoints of svc/default/web are reachable."
     assert "The first packet arrives and the connection opens." in explained.notes[1]

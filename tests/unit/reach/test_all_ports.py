@@ -30,7 +30,7 @@ from ko_tui.cli.entry import main
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.render.connectivity import failure_sentences
 from ko_tui.render.open_ports import opening_ports
-from tests.support.changed_model import NO_NODE, changed_model
+from tests.support.changed_model import NO_NODE, changed_model, model_with_early_drop
 from tests.support.saved import ON_MODEL, open_model, put_in_doubt
 
 API = "prod/api-6b9f7"
@@ -77,7 +77,7 @@ def with_flows(model: Cluster, text: str, **columns: Any) -> Cluster:
 
 def test_open_ports_are_named_as_the_policy_does(model: Cluster) -> None:
     allowed = {each.peers[0]: opening_ports(each) for each in openings(model, API) if each.state == "allowed"}
-    assert allowed["role=client in default"].startswith("TCP 80")
+    assert allowed["role=client in default"] == "TCP 80"
     assert allowed["its node"].startswith("all traffic")
 
 
@@ -98,6 +98,17 @@ def test_open_ports_agree_with_traces(model: Cluster, pod: str, family: str) -> 
         assert {each.source.key: each.reached for each in known} == {
             each.source.key: each.source.key in listed for each in known
         }
+
+
+def test_a_service_is_not_open_if_the_second_packet_is_dropped(model: Cluster) -> None:
+    def is_listed(cluster: Cluster) -> bool:
+        return any(
+            each.state == "allowed" and "svc/default/web" in each.endpoints
+            for each in openings(cluster, sources="default/server")
+        )
+
+    assert is_listed(model)
+    assert not is_listed(model_with_early_drop("10.16.0.0/16"))
 
 
 def test_one_source_gets_its_destinations_and_the_table_on_request(model: Cluster) -> None:

@@ -28,6 +28,7 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol
 from ko_tui.render.lines import plain
 from ko_tui.render.what_if import comparison_lines
+from tests.support.changed_model import model_with_early_drop
 from tests.support.saved import ON_MODEL
 from tests.support.what_if import GROUP, model, told_of
 
@@ -65,6 +66,14 @@ def test_a_policy_that_no_longer_drops(model: Cluster) -> None:
     )
 
 
+def test_an_acl_that_only_second_packets_meet_loses_an_endpoint(model: Cluster) -> None:
+    keys = [end.key for end in model.inventory().endpoints]
+    effects = compared(model, model_with_early_drop("10.16.0.13").database("sb"), keys).effects
+    (lost,) = (each for each in effects if "svc/default/web" in each.destination_keys and each.kind == "lost")
+    assert lost.source_keys == ["default/server"]
+    assert "10.16.0.13:8080 ✖" in lost.after
+
+
 def test_the_same_flows_change_nothing(model: Cluster) -> None:
     result = compared(model, model.database("sb"), ["default/client", "default/server"])
     assert result.effects == []
@@ -90,6 +99,10 @@ def _subjects(*pairs: tuple[str, str, int]) -> list[str]:
 
 def test_replicas_that_also_lose_each_other_are_listed_together() -> None:
     assert _subjects(("bcd", "a", 80), ("acd", "b", 80)) == ["n/a, n/b"]
+
+
+def test_an_endpoint_has_one_heading() -> None:
+    assert _subjects(("cd", "a", 80), ("cd", "b", 80), ("b", "a", 81)) == ["n/a", "n/b"]
 
 
 def test_single_pairs_are_listed_under_the_end_that_they_share() -> None:

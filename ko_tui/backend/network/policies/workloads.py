@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence, Set
-from functools import partial
-from typing import NamedTuple, assert_never
+from functools import cached_property, partial
+from typing import assert_never
 
 import msgspec
 from msgspec import Struct
@@ -58,12 +58,17 @@ def _group_entries(pod: Pod) -> Iterator[tuple[str, str]]:
 _PODS_OF_GROUP = Index("Pod", _group_entries)
 
 
-class _Selection(NamedTuple):
+class _Selection(Struct, frozen=True, dict=True):
     """The selected ``pods``, their ``nics``, and those of the running pods."""
 
     pods: Sequence[Pod]
     nics: list[Endpoint]
     running_nics: list[Endpoint]
+
+    @cached_property
+    def addresses(self) -> list[str]:
+        """Those of all NICs. Many policies have the same peers."""
+        return [ip for pod in self.pods for ip in pod_addresses(pod)]
 
 
 class Workloads(Struct, frozen=True):
@@ -107,6 +112,8 @@ class Workloads(Struct, frozen=True):
         if self.running_only:
             nics = self.nics(pods)
             return [ip for nic in nics if providers is None or nic.provider in providers for ip in nic.ips]
+        if providers is None:
+            return list(self._select(pods).addresses)
         return [ip for pod in self._select(pods).pods for ip in pod_addresses(pod, providers)]
 
     def cluster_ips(self, pods: Pods, *, with_selectorless: bool) -> list[str]:

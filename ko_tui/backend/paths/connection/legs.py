@@ -18,11 +18,11 @@ from ko_tui.backend.paths.trace.connection_check import went_to
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import choose_mac
-from ko_tui.backend.paths.trace.plan import ECHO_REPLY, NEW_CONNECTION, UNKNOWN_MAC
+from ko_tui.backend.paths.trace.plan import NEW_CONNECTION, UNKNOWN_MAC
 from ko_tui.backend.paths.trace.return_path import REPLY_STATE, TCP_SYN_ACK
 from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.ovn.linux.packet import KernelPacket
-from ko_tui.ovn.packet import Packet, Protocol
+from ko_tui.ovn.packet import ECHO_TYPES, Packet, Protocol
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.verdict import Verdict
 
@@ -115,7 +115,7 @@ class Legs:
         )
         request = replace(self._predicted.plan.request, engine="local", backend="")
         if sent.is_reply:
-            icmp_type = ECHO_REPLY[sent.family] if protocol is Protocol.ICMP else None
+            icmp_type = ECHO_TYPES[sent.family][1] if protocol is Protocol.ICMP else None
             packet = replace(packet, ct=REPLY_STATE, tcp_flags=TCP_SYN_ACK, icmp_type=icmp_type)
             request = replace(request, ct=REPLY_STATE)
         return TracePlan(request, packet, nic, self._owner(sent, nic))

@@ -27,15 +27,20 @@ class Kinds(NamedTuple):
     when_passed: Sequence[int]
 
 
-def kinds_of(model: Model, endpoints: Sequence[Endpoint], unusual: Container[str]) -> Kinds:
-    """Return which endpoints are alike. One with an ``unusual`` address is like no other."""
+def kinds_of(
+    model: Model, endpoints: Sequence[Endpoint], unusual: Container[str], *, with_routes: bool
+) -> Kinds:
+    """Return which endpoints are alike. One with an ``unusual`` address is like no other.
+
+    Without ``with_routes``, the packets of nodes and of further NICs are taken to enter OVN.
+    """
     conditions = _conditions(model, endpoints)
     settings = cache(partial(_node_settings, model))
     when_dropped = []
     when_passed = []
     for endpoint in endpoints:
         check_cancelled()
-        has_own_routes = endpoint.vlan or endpoint.kind in ("node", "attachment")
+        has_own_routes = endpoint.vlan or (with_routes and endpoint.kind in ("node", "attachment"))
         routes = has_own_routes and (
             endpoint.kind,
             endpoint.switch,

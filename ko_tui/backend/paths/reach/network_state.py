@@ -175,7 +175,7 @@ class NetworkState:
         """Return whether the request arrives, and so does its reply."""
         if destination.lsp not in _outputs(request):
             return False
-        reply = self._send(destination, source, traffic, reply_to=request)
+        reply = self._send(destination, source, traffic, after=request, is_reply=True)
         return reply is not None and source.lsp in _outputs(reply)
 
     def _service_outcome(
@@ -191,6 +191,10 @@ class NetworkState:
 
     def _responds(self, source: Endpoint, service: Endpoint, traffic: Traffic, backend: str) -> bool:
         request = self._send(source, service, traffic, backend=backend)
+        if request is not None and traffic.protocol is not Protocol.UDP and _outputs(request):
+            second = self._send(source, service, traffic, backend=backend, after=request)
+            if second is None or _outputs(second) != _outputs(request):
+                return False
         host, port = split_port(backend)
         pod = next(iter(self._owners.get(host, ())), source)
         if request is None or pod.lsp == source.lsp:  # outside OVN, or a hairpin: no reply can be simulated
@@ -203,18 +207,17 @@ class NetworkState:
         receiver: Endpoint,
         traffic: Traffic,
         *,
-        reply_to: Simulation | None = None,
+        after: Simulation | None = None,
+        is_reply: bool = False,
         backend: str = "",
     ) -> Simulation | None:
-        """Simulate the first packet of a connection, or the reply to one. Return None if it cannot be sent."""
+        """Simulate the first packet of a connection, or one ``after`` it. Return None if it cannot be sent."""
         mac = self._destination_mac(sender, receiver, traffic.family)
         inport = self.simulator.southbound.ports.get(sender.lsp)
         if not mac or not sender.ip(traffic.family) or not receiver.ip(traffic.family) or inport is None:
             return None
-        packet = _packet(sender, receiver, mac, traffic, is_reply=reply_to is not None)
-        options = SimulationOptions(
-            lb_dst=backend, tracker=Tracker() if reply_to is None else reply_to.tracker
-        )
+        packet = _packet(sender, receiver, mac, traffic, is_reply=is_reply)
+        options = SimulationOptions(lb_dst=backend, tracker=Tracker() if after is None else after.tracker)
         return self.simulator.send(inport.datapath, state_of(packet) | {"inport": inport.tunnel_key}, options)
 
     def _destination_mac(self, sender: Endpoint, receiver: Endpoint, family: int) -> str:

@@ -98,8 +98,9 @@ def _outbound(ports: AllPorts, own: int) -> dict[OpeningState, PacketSet]:
     sent = ports.sent_by(own)
     evaluation = ports.evaluate(sent)
     returning = ports.sets.returning(sent)
-    states = _first_states(_sent_states(ports, own, evaluation), (sent & ports.usual) - returning)
-    if hairpins := returning & evaluation.backends.packets & ports.usual:
+    lasting = sent & ports.usual - ports.sets.stalled(evaluation)
+    states = _first_states(_sent_states(ports, own, evaluation), lasting - returning)
+    if hairpins := returning & evaluation.backends.packets & lasting:
         to_itself = _sent_states(ports, own, ports.evaluate(hairpins, Extent.HAIRPINS))
         for state, connections in _first_states(to_itself, hairpins).items():
             states[state] |= connections
@@ -165,12 +166,12 @@ class _Table:
         self._roster = roster
         self._subject = subject
         self._is_egress = is_egress
-        self._families = defaultdict[tuple[OpeningState, _Ports, str], set[int]](set)
+        self._by_family = defaultdict[tuple[OpeningState, str], dict[int, _Ports]](dict)
         self._outside: list[Opening] = []
 
     def add(self, ports: AllPorts, state: OpeningState, ranges: _Ports, peers: Sequence[Endpoint]) -> None:
         for peer in peers:
-            self._families[state, ranges, peer.key].add(ports.family)
+            self._by_family[state, peer.key][ports.family] = ranges
 
     def add_portless(self, ports: AllPorts, peers: int) -> None:
         """Add the peers for which there are no flows, because either end has no logical port."""
@@ -204,10 +205,11 @@ class _Table:
 
     def openings(self, names: PeerNames) -> list[Opening]:
         groups = defaultdict[tuple[OpeningState, _Ports, int], list[Endpoint]](list)
-        for (state, ranges, key), families in self._families.items():
+        for (state, key), by_family in self._by_family.items():
             peer = self._roster.endpoints[key]
-            shared = {family for family in (4, 6) if peer.ip(family) and self._subject.ip(family)}
-            groups[state, ranges, 0 if families == shared else min(families)].append(peer)
+            shared = (family for family in (4, 6) if peer.ip(family) and self._subject.ip(family))
+            for family, ranges in _common_first(dict.fromkeys(shared, ()) | by_family):
+                groups[state, ranges, family].append(peer)
         inside = [
             self._opening(state, [replace(each, family=family) for each in ranges], peers, names)
             for (state, ranges, family), peers in groups.items()
@@ -235,6 +237,16 @@ class _Table:
         return Opening(
             state, ranges, [*names.of(mask), *services], sorted(each.key for each in peers), example=example
         )
+
+
+def _common_first(by_family: Mapping[int, _Ports]) -> Iterator[tuple[int, _Ports]]:
+    """Yield the ranges that all IP families have, as family 0, and then the others of each."""
+    first, *others = by_family.values()
+    if common := tuple(each for each in first if all(each in ranges for ranges in others)):
+        yield 0, common
+    for family, ranges in by_family.items():
+        if rest := tuple(each for each in ranges if each not in common):
+            yield family, rest
 
 
 def _outside_names(networks: Sequence[str], excluded: Sequence[str]) -> list[str]:

@@ -89,6 +89,10 @@ class StateSets:
         """The connections with an unknown fate. Read it after all are evaluated."""
         return self.evaluation.with_fate(Fate.UNKNOWN)
 
+    @cached_property
+    def _stalled(self) -> PacketSet:
+        return self.sets.stalled(self.evaluation)
+
     def _senders(self, connections: PacketSet, values: _Values) -> int:
         space = self.sets.space
         return space.mask(space.project(space.given(connections, values), Variable.SENDER))
@@ -121,11 +125,14 @@ class StateSets:
         """Return the senders that a backend responds to. One outside of OVN is taken to, if their packets leave."""
         classes = self.evaluation.endings.senders(values)
         own = self._owners.get(split_port(backend)[0], 0)
+        lasting = ~self._senders(self._stalled, values)
         if not own:
-            return _with_fates(classes, Fate.FORWARDED)
+            return lasting & _with_fates(classes, Fate.FORWARDED)
         hairpins = self.sets.evaluate(self.sets.space.none, Extent.HAIRPINS).endings.senders(values)
         hairpins = {endings: mask for endings, mask in hairpins.items() if mask & own}
-        return _with_fates(classes, Fate.DELIVERED) & ~own | _with_fates(hairpins, Fate.DELIVERED) & own
+        return lasting & (
+            _with_fates(classes, Fate.DELIVERED) & ~own | _with_fates(hairpins, Fate.DELIVERED) & own
+        )
 
 
 def _with_fates(classes: Mapping[tuple[Ending, ...], int], fate: Fate) -> int:

@@ -250,7 +250,7 @@ class Survey:
         if model.budget not in self._examples:
             limited = model if model.budget else Model(self._cluster, is_narrow=True, budget=Budget())
             with step(N_("comparing ports")):
-                kinds = kinds_of(limited, self._roster.senders, self._unusual)
+                kinds = kinds_of(limited, self._roster.senders, self._unusual, with_routes=not self._only)
             if tracer.traces_arp and not self._only:
                 named = (*self._roster.on_switch.values(), *self._named.by_arp_rules())
                 kinds = kinds._replace(when_passed=refine(self._roster.all, [*kinds.when_passed, *named]))

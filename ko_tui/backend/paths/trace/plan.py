@@ -53,6 +53,7 @@ from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import (
     DEFAULT_SOURCE_PORT,
+    ECHO_TYPES,
     IP_PROTOCOLS,
     MAC,
     PORT_PROTOCOLS,
@@ -68,7 +69,6 @@ from ko_tui.ovn.verdict import Verdict
 NEW_CONNECTION = ("new",) * 4  # every pass through conntrack finds a new connection, as kubectl ko assumes
 UNKNOWN_MAC = "00:00:00:00:00:00"  # for a receiver whose MAC address cannot be found
 _FAMILY_OF_PROTOCOL = {Protocol.ARP_REQUEST: 4, Protocol.ARP_REPLY: 4, Protocol.ND_NS: 6}
-ECHO_REPLY = {4: 0, 6: 129}  # ICMP types (RFC 792, RFC 4443)
 _DHCP_CLIENT_PORT = {67: 68, 547: 546}  # by the server's UDP port (RFC 2131 4.1, RFC 8415 7.2)
 _ALL_DHCP_SERVERS = {67: "255.255.255.255", 547: "ff02::1:2"}
 
@@ -239,7 +239,7 @@ class _Planner:
             dst_port=self._destination_port(),
             ttl=request.ttl,
             tcp_flags=request.tcp_flags,
-            icmp_type=ECHO_REPLY[family] if is_echo_reply else None,
+            icmp_type=ECHO_TYPES[family][1] if is_echo_reply else None,
             ct=request.ct or NEW_CONNECTION,
         )
 
