@@ -101,14 +101,12 @@ def test_open_ports_agree_with_traces(model: Cluster, pod: str, family: str) -> 
 
 
 def test_a_service_is_not_open_if_the_second_packet_is_dropped(model: Cluster) -> None:
-    def is_listed(cluster: Cluster) -> bool:
-        return any(
-            each.state == "allowed" and "svc/default/web" in each.endpoints
-            for each in openings(cluster, sources="default/server")
-        )
+    def families(cluster: Cluster) -> list[int]:
+        listed = openings(cluster, sources="default/server")
+        return [each.ports[0].family for each in listed if "svc/default/web" in each.endpoints]
 
-    assert is_listed(model)
-    assert not is_listed(model_with_early_drop("10.16.0.0/16"))
+    assert families(model) == [0]
+    assert families(model_with_early_drop("10.16.0.0/16")) == [6]
 
 
 def test_one_source_gets_its_destinations_and_the_table_on_request(model: Cluster) -> None:
