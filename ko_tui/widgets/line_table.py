@@ -189,10 +189,15 @@ class LineTable(WrappingView, Generic[T]):
         self._sort()
         self._draw_again(current)
 
-    def read_again(self) -> None:
-        """Sort, filter and draw the same rows again, after the texts of their columns have changed."""
+    def read_again(self, has_changed: Callable[[T], bool] = lambda _row: True) -> None:
+        """Sort, filter and draw the same rows again, after the texts of some have changed."""
         current = self.current
-        self._haystack = None
+        if self._haystack is not None and self.filter.words:
+            changed = {index: row for index, row in enumerate(self.rows) if has_changed(row)}
+            texts = dict(zip(changed, haystack_of([*changed.values()], self.all_columns), strict=True))
+            self._haystack = [texts.get(index, text) for index, text in enumerate(self._haystack)]
+        else:
+            self._haystack = None
         if self.sorted_by >= 0:  # Without a sort column, the rows keep their order.
             self._sort()
         self._draw_again(current)

@@ -45,6 +45,8 @@ def changed_flows(network: Network, other: Network, tables: Iterable[TableId]) -
     names = _changed(network.southbound.address_sets, other.southbound.address_sets)
     names |= _changed(network.port_groups, other.port_groups)
     owners = _changed(network.owners, other.owners) & other.owners.keys() & network.owners.keys()
+    if not (names or owners):
+        return
     for flow in (flow for table in tables for level in network.levels(table) for flow in level.all_flows()):
         has_sets = "$" in flow.match or "@" in flow.match
         if flow.owner in owners or (has_sets and not names.isdisjoint(_SET_NAME.findall(flow.match))):

@@ -229,12 +229,13 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def _show_states(self, states: dict[str, Finding]) -> None:
         if states == self.states:
             return
+        changed = {key for key in states.keys() | self.states if states.get(key) != self.states.get(key)}
         self.states.clear()
         self.states.update(states)
         if len(self.table.rows) > SAMPLE_ROWS:
             longest = max(states, key=lambda key: len(states[key].title), default="")
             self.table.wide_rows = [row for row in self.table.rows if row.key == longest]
-        self.table.read_again()
+        self.table.read_again(lambda row: row.key in changed)
         footer = "  ".join(filter(None, (_problem_count(states), unchecked_legend(states.values()))))
         self.query_one(ListPanel).set_titles(HEADING, footer)
         self._update_pane()
