@@ -234,7 +234,7 @@ def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
 
 
 def test_reach_reads_no_fact_twice(session: CountingSession) -> None:
-    ReachQuery(("default/server",)).run(session)
+    ReachQuery(("default/server", "icmp")).run(session)
     assert not [run.argv for run in session.runs if "query" in run.argv]
     assert session.nodes_that_ran("ovs-vsctl") == sorted(node.name for node in NODES)
     assert session.execs("ovs-ovn") <= 2 * len(NODES)

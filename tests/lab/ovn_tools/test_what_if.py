@@ -43,10 +43,8 @@ def test_commands_are_tried_on_a_copy(capsys: pytest.CaptureFixture[str], tmp_pa
     words = ["lsp-set-enabled", "tenant-a.vpc2", "disabled"]
     assert main([ON_MODEL, "what-if", "--json", "--", "nbctl", *words]) == 1
     effects = json.loads(capsys.readouterr().out)["effects"]
-    assert [(e["sources"], e["destinations"], e["effect"]) for e in effects] == [
-        (["vpc2/tenant-a"], ["vpc2/tenant-b"], "lost"),
-        (["vpc2/tenant-b"], ["vpc2/tenant-a"], "lost"),
-    ]
+    both = ["vpc2/tenant-a", "vpc2/tenant-b"]
+    assert [(e["sources"], e["destinations"], e["effect"]) for e in effects] == [(both, both, "lost")]
     route = ("--policy=src-ip", "lr-route-del", "ovn-cluster", "10.16.0.12")
     assert main([ON_MODEL, "what-if", "--", "nbctl", *route]) == 1
     dns = "  + can now reach svc/kube-system/kube-dns (IPv4: TCP 53, TCP 9153, UDP 53)\n"

@@ -61,6 +61,7 @@ def main(words: list[str]) -> int:
         )
         each.add_argument("--kernel", action="store_true", help="the kernel datapath, in a virtual machine")
         each.add_argument("--pods", type=int, default=0, help="add a cluster of this many pods")
+        each.add_argument("--many-rules", action="store_true", help="with --pods: more policies and subnets")
         each.add_argument("--base", type=Path, default=BASE, help="the objects for the real controller")
     recorder = actions.add_parser("record", help="record what the real controller does with cases")
     recorder.add_argument("cases", type=Path, help="a file of cases, or a folder of such files")
@@ -119,7 +120,7 @@ def _lab(asked: argparse.Namespace) -> ApiOnlyLab | ControllerLab | KernelLab:
     if asked.kernel:
         return KernelLab(asked.dir)
     if asked.pods:
-        return BigLab(asked.pods, asked.dir, port=asked.port)
+        return BigLab(asked.pods, asked.dir, port=asked.port, many_rules=asked.many_rules)
     if has_controller():
         values = dict(setting.split("=", 1) for setting in asked.set)
         return install_lab(asked.install, asked.dir, base=asked.base, values=values, port=asked.port)
