@@ -10,6 +10,7 @@ from ko_tui.i18n import join, plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines, with_unknown
 from ko_tui.render.page import Block, Note, Page
+from ko_tui.render.port_ranges import ALL_PORTS_SCOPE
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -40,6 +41,8 @@ def connectivity_lines(
 ) -> list[Line]:
     """Return the summary, then each test that is broken or unknown."""
     lines: list[Line] = [[(tr("{text}.", text=paths_summary(results)), _overall_tone(results))]]
+    if any(result.has_all_ports for result in results):
+        lines += text_lines(tr(ALL_PORTS_SCOPE), tone="dim")
     if left := sum(result.left for result in results):
         lines += text_lines(tr("Paths that leave OVN, and are not tested beyond it: {count:,}.", count=left))
     for result in sorted(results, key=lambda result: _WORST_FIRST.index(result.passed)):

@@ -6,13 +6,14 @@ from collections.abc import Sequence
 from itertools import groupby
 
 from ko_tui.backend.paths.reach.openings import UNKNOWN_STATES, Opening, OpenPorts
-from ko_tui.i18n import N_, abbreviate, tr
+from ko_tui.i18n import N_, abbreviate, join, tr
 from ko_tui.render.lines import BLANK, Line, Piece, text_lines
-from ko_tui.render.port_ranges import ports_text
+from ko_tui.render.port_ranges import ALL_PORTS_SCOPE, ports_text
 from ko_tui.render.status.signs import sign
 
 MAX_PEERS = 6
 _REASONS = {
+    "partly": N_("Only some source ports or ECMP next hops work."),
     "no_reply": N_("The request arrives, but the reply does not."),
     "leaves": N_("The path continues outside OVN."),
     "unbound": N_("A logical port is missing, or not bound to a node."),
@@ -25,7 +26,9 @@ def opening_state(opening: Opening) -> Piece:
     """Return a sign and a word. There is no tick, because no node was queried."""
     if opening.state in UNKNOWN_STATES:
         return _signed("unknown", tr("unknown"))
-    return _signed("info", tr("allowed")) if opening.state == "allowed" else _signed("warning", tr("one-way"))
+    if opening.state == "allowed":
+        return _signed("info", tr("allowed"))
+    return _signed("warning", tr("partly") if opening.state == "partly" else tr("one-way"))
 
 
 def _signed(severity: str, word: str) -> Piece:
@@ -40,7 +43,7 @@ def opening_reason(opening: Opening) -> str:
 def opening_ports(opening: Opening) -> str:
     """Return ``TCP 80``, with the IP family if the other one differs."""
     family = opening.ports[0].family
-    return f"{ports_text(opening.ports)} (IPv{family})" if family else ports_text(opening.ports)
+    return f"IPv{family}: {ports_text(opening.ports)}" if family else ports_text(opening.ports)
 
 
 def peers_text(peers: Sequence[str], most: int = MAX_PEERS) -> str:
@@ -56,19 +59,17 @@ def open_ports_title(result: OpenPorts) -> str:
 def open_ports_scope(result: OpenPorts) -> str:
     """Return what was evaluated."""
     if result.direction == "egress":
-        return tr(
-            "Covers TCP, UDP, SCTP and ping. A Service counts if one endpoint does. Nodes were not queried."
-        )
-    return tr(
-        "Covers TCP, UDP, SCTP and ping to its own IPs; external clients only via a node. Nodes were not queried."
-    )
+        peers = tr("A Service counts if one endpoint does.")
+    else:
+        peers = tr("Only its own IPs; external clients only via a node.")
+    return join(" ", (tr(ALL_PORTS_SCOPE), peers, tr("Nodes were not checked.")))
 
 
 def open_ports_lines(result: OpenPorts, *, lists_all: bool) -> list[Line]:
     """Return a line for each combination of ports, below its state."""
     lines = text_lines(open_ports_title(result), tone="strong")
     pattern = N_("{ports} to {peers}") if result.direction == "egress" else N_("{ports} from {peers}")
-    if all(opening.state != "allowed" for opening in result.openings):
+    if all(opening.state not in ("allowed", "partly") for opening in result.openings):
         lines += text_lines(tr("none") if result.is_known else tr("none confirmed"), indent="  ")
     for _, alike in groupby(result.openings, lambda opening: opening.state):
         openings = list(alike)

@@ -35,6 +35,7 @@ class _Entry(NamedTuple):
     traffic: str
     kind: str
     route: str
+    is_from_outside: bool
     is_under_source: bool = False  # for one pair, whose source has more changes than its destination
 
     @property
@@ -44,7 +45,8 @@ class _Entry(NamedTuple):
     @property
     def is_incoming(self) -> bool:
         """Whether it is listed under its destinations. An entry is listed under its smaller side."""
-        return len(self.destinations) <= len(self.sources) and not self.is_under_source
+        is_smaller = len(self.destinations) <= len(self.sources)
+        return self.is_from_outside or (is_smaller and not self.is_under_source)
 
     @property
     def subject(self) -> frozenset[Endpoint]:
@@ -83,8 +85,10 @@ def comparison_lines(
     lines += _lost_inbound_lines(entries)
     if entries:
         lines.append([(_summary(entries), "strong")])
+    elif comparison.findings:
+        lines.append([(tr("No connection changes in what could be compared."), "warn")])
     else:
-        lines.append([(tr("No connection changes."), "warn" if comparison.findings else "good")])
+        lines.append([(tr("No connection changes."), "good")])
     lines += text_lines(*comparison.selected)
     lines += text_lines(*comparison.notes, *map(unreadable_text, comparison.findings), tone="warn")
     listed = [entry for entry in entries if entry.kind == "lost" or not losses_only]
@@ -109,11 +113,7 @@ def _lost_dns_lines(effects: Iterable[Effect], limit: int) -> list[Line]:
 
 def _lost_inbound_lines(entries: Iterable[_Entry]) -> list[Line]:
     """Return the external addresses of the cluster that clients outside can no longer reach."""
-    inbound = (
-        entry
-        for entry in entries
-        if entry.kind == "lost" and any(end.kind == "address" for end in entry.sources)
-    )
+    inbound = (entry for entry in entries if entry.kind == "lost" and entry.is_from_outside)
     addresses = sorted({end.name for entry in inbound for end in entry.destinations if end.kind == "address"})
     text = tr(
         "Breaks access from outside the cluster to {addresses} (floating IP or DNAT).", addresses=addresses
@@ -185,7 +185,7 @@ def _describe_reroute(entry: _Entry) -> str:
 
 def _describe_callers(entry: _Entry, count: int, *, is_plural: bool) -> str:
     is_lost = entry.kind == "lost"
-    if all(peer.kind == "address" for peer in entry.peers):
+    if entry.is_from_outside:
         return tr("no longer reachable from outside") if is_lost else tr("now reachable from outside")
     callers = plural(count, "{count:,} caller", "{count:,} callers")
     if is_lost:
@@ -217,6 +217,7 @@ def _entries(effects: Iterable[Effect]) -> list[_Entry]:
             traffic_text(sorted(ranges), sources[0], destinations[0]),
             kind,
             route,
+            sources[0].kind == "address",
         )
         for (sources, destinations, kind, route), ranges in traffic.items()
     ]

@@ -34,9 +34,9 @@ def test_a_live_cluster_is_copied(running_lab: RunningLab, line: CommandLine) ->
     done = line(
         running_lab, "what-if", "--json", "--", "nbctl", "lsp-set-enabled", "tenant-a.vpc2", "disabled"
     )
-    (one, other) = json.loads(done.out)["effects"]
-    assert (done.status, one["effect"], other["effect"]) == (1, "lost", "lost")
-    assert {*one["sources"], *other["sources"]} == {"vpc2/tenant-a", "vpc2/tenant-b"}
+    (effect,) = json.loads(done.out)["effects"]
+    assert (done.status, effect["effect"]) == (1, "lost")
+    assert {*effect["sources"]} == {"vpc2/tenant-a", "vpc2/tenant-b"}
     after = running_lab.cluster.nbctl(
         "--bare", "--columns=enabled", "list", "Logical_Switch_Port", "tenant-a.vpc2"
     )
@@ -48,7 +48,7 @@ def test_a_pod_with_the_clusters_own_northd_is_removed(changed_lab: RunningLab, 
     refused = line(changed_lab, *words)
     assert refused.status == 2 and "--allow-write" in refused.err
     done = line(changed_lab, "--allow-write", "--yes", "what-if", *words)
-    assert (done.status, len(json.loads(done.out)["effects"])) == (1, 2)
+    assert (done.status, len(json.loads(done.out)["effects"])) == (1, 1)
     assert "no leftovers" in line(changed_lab, "--allow-write", "cleanup").err
 
 

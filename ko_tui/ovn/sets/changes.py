@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from ipaddress import IPv4Network, IPv6Network
+from typing import Literal
 
 from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.language.match import AddressSet, comparisons
@@ -66,14 +67,16 @@ def keep_unchanged_tables(old: Network, new: Network) -> None:
     }
 
 
-def changed_destinations(old: Network, new: Network) -> set[IPv4Network | IPv6Network]:
-    """Return the destination prefixes in the rules that differ, and in their address sets."""
+def changed_prefixes(
+    old: Network, new: Network, end: Literal["src", "dst"]
+) -> set[IPv4Network | IPv6Network]:
+    """Return the source or destination prefixes in the rules that differ, and in their address sets."""
     texts = set[str]()
     for network, other in ((old, new), (new, old)):
         rules = {flow.match for flow in changed_flows(network, other, [*network.levels_by_table])}
         terms = (each for text in rules for term in network.terms(text) for each in comparisons(term))
         for value in (
-            value for term in terms if term.field.name == f"ip{old.family}.dst" for value in term.values
+            value for term in terms if term.field.name == f"ip{old.family}.{end}" for value in term.values
         ):
             members = (
                 network.southbound.address_sets.get(value.name, ())

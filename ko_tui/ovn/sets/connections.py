@@ -8,7 +8,9 @@ from functools import cached_property
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
 from typing import NamedTuple
 
-from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, parse_networks
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, is_plain_address, parse_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
 from ko_tui.ovn.sets.changes import changed_flows, has_same_topology, keep_unchanged_tables
 from ko_tui.ovn.sets.endings import Fate
@@ -120,31 +122,45 @@ class ConnectionSets:
         return self.space.among(Variable.SENDER, numbers)
 
     def from_ports(self, *names: str) -> PacketSet:
-        """Return the connections that enter by these logical ports."""
+        """Return the connections that enter by these logical ports. Raises UsageError for an unknown one."""
+        if unknown := set(names).difference(sender.port for sender in self.hosts.senders):
+            raise UsageError(
+                tr("No sender has the logical port {name}.", name=min(unknown)),
+                tr("The port of a pod is named POD.NAMESPACE."),
+            )
         return self.from_senders(n for n, sender in enumerate(self.hosts.senders) if sender.port in names)
 
     def to(self, *addresses: str) -> PacketSet:
-        """Return the connections to some addresses, listed or not."""
-        return self.space.union(self.space.point(self._destination(address)) for address in addresses)
+        """Return the connections to some addresses, listed or not. Raises UsageError for another IP family."""
+        family = self.hosts.family
+        for address in addresses:
+            if not is_plain_address(address) or (":" in address) != (family == 6):
+                raise UsageError(
+                    tr("{address} is not an IPv{family} address.", address=address, family=family),
+                    tr("Use single addresses in the IP family of the hosts."),
+                )
+        return self.space.union(self.space.point(self.destination(address)) for address in addresses)
 
-    def on(self, protocol: Protocol, low: int = 1, high: int = MAX_PORT) -> PacketSet:
-        """Return the connections to an inclusive range of ports, or the pings."""
+    def on(self, protocol: Protocol, low: int | None = None, high: int | None = None) -> PacketSet:
+        """Return the connections to all ports, to one, or to an inclusive range; for ICMP the pings."""
         packets = self.space.equal(Variable.PROTOCOL, PROTOCOLS.index(protocol))
-        return (
-            packets if protocol is Protocol.ICMP else packets & self.space.between(Variable.PORT, low, high)
-        )
+        if protocol is Protocol.ICMP:
+            return packets
+        ports = (1, MAX_PORT) if low is None else (low, min(high or low, MAX_PORT))
+        return packets & self.space.between(Variable.PORT, *ports)
 
     def values(
         self, address: str, protocol: Protocol, port: int, source_port: int = DEFAULT_SOURCE_PORT
     ) -> dict[Variable, int]:
         """Return the variables that the connections of all senders to one port have in common."""
-        return self._destination(address) | {
+        return self.destination(address) | {
             Variable.PROTOCOL: PROTOCOLS.index(protocol),
             Variable.PORT: port,
             Variable.SOURCE_PORT: source_port,
         }
 
-    def _destination(self, address: str) -> dict[Variable, int]:
+    def destination(self, address: str) -> dict[Variable, int]:
+        """Return the variables of a destination address."""
         value = address_number(address)
         if value in self._numbers:
             return {Variable.DESTINATION: self._numbers[value]}
@@ -178,6 +194,18 @@ class ConnectionSets:
             arrival.fields.having(OUTPORT, arrival.packets, *numbers) & arrival.alive
             for arrival in self.evaluate(connections, extent).arrivals
         )
+
+    def accepted(self, connections: PacketSet) -> PacketSet:
+        """Return the connections whose request arrives at a sender with one of its addresses, also after NAT."""
+        return self.space.union(
+            connections & arrival.packets & arrival.accepted & arrival.alive
+            for arrival in self.evaluate(connections).arrivals
+        )
+
+    def dropped(self, connections: PacketSet) -> PacketSet:
+        """Return the connections whose request is dropped."""
+        endings = self.evaluate(connections).endings.within(connections)
+        return endings.where(lambda ending: ending.fate is Fate.DROPPED and not ending.is_reply).packets
 
     def returning(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> PacketSet:
         """Return the connections whose request is sent back to its sender, even if an ACL drops it."""

@@ -31,11 +31,11 @@ class Route(Struct, frozen=True):
 class Ending(Struct, frozen=True, cache_hash=True):
     """The ``fate`` of a request or, with ``is_reply``, of a reply that does not arrive.
 
-    ``flow`` decides about a packet that is not sent on. ``port`` gets a forwarded one. ``is_indirect`` is for a path
-    with a gateway node, ECMP, session affinity or a router's NAT. ``datapath`` and ``route`` are left out for a direct
-    delivery, and for an ACL that explains itself. ``unsupported`` is the action or field behind an unknown fate.
-    ``snat`` is the source address that a router has given to the packet, as a number. If a delivered or forwarded
-    connection has a ``flow``, that ACL drops its second packet.
+    ``flow`` decides about a packet that is not sent on. ``port`` gets a forwarded one, or a router's ARP or ND request.
+    ``is_indirect`` is for a path with a gateway node, ECMP, session affinity or a router's NAT. ``datapath`` and
+    ``route`` are left out for a direct delivery, and for an ACL that explains itself. ``unsupported`` is the action or
+    field behind an unknown fate. ``snat`` is the source address that a router has given to the packet, as a number.
+    If a delivered or forwarded connection has a ``flow``, that ACL drops its second packet.
     """
 
     fate: Fate

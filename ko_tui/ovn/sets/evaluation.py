@@ -34,11 +34,15 @@ class Extent(Enum):
 
 
 class Arrival(NamedTuple):
-    """Requests that leave by a port, with their fields at that point. Only those ``alive`` count."""
+    """Requests that leave by a port, with their fields at that point. Only those ``alive`` count.
+
+    The ``accepted`` ones have an address of that port.
+    """
 
     fields: Fields
     packets: PacketSet
     alive: PacketSet
+    accepted: PacketSet
 
 
 class Evaluation(Struct, frozen=True):
@@ -120,10 +124,10 @@ def _exchange(
     left = pipelines.run(packets - stacks.unresolved)
     requests = left - traffic.replies
     arrived = traffic.fields.copy()
-    arrival = Arrival(arrived, requests, traffic.alive)
     traffic.end_as(Ending(Fate.ANSWERED), _returned(traffic, left - requests), arrived)
     received = stacks.received(arrived, requests)
     accepted = stacks.accepted(arrived, received)
+    arrival = Arrival(arrived, requests, traffic.alive, accepted)
     if extent is not Extent.REQUESTS:
         balanced = received & traffic.chosen[Variable.BACKEND]
         pipelines.visits += note_second_packets(

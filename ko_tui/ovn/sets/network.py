@@ -48,6 +48,7 @@ class Network:
         self.levels_by_table: dict[TableId, list[Level]] = {}
         self.ports = {self.port_number(name): port for name, port in southbound.ports.items()}
         self.datapaths = {datapath.tunnel_key: datapath for datapath in southbound.datapaths.values()}
+        self.physical = {port.datapath.tunnel_key for port in self.ports.values() if port.type == "localnet"}
         owners = {**{uuid: [uuid] for uuid in southbound.datapaths}, **datapath_groups(self.database)}
         self.owners = {
             owner: [southbound.datapaths[uuid].tunnel_key for uuid in uuids if uuid in southbound.datapaths]
@@ -63,6 +64,12 @@ class Network:
     def port_number(self, name: str) -> int:
         """Return the number of a port or multicast group."""
         return 0 if name == "none" else self.names.number(name)
+
+    def is_on_physical_network(self, router_port: str) -> bool:
+        """Return whether hosts that have no logical port can respond to the ARP or ND requests of a port."""
+        port = self.southbound.ports.get(router_port)
+        peer = port and (port.distributed or port).peer
+        return peer is not None and peer.datapath.tunnel_key in self.physical
 
     def bits(self, field: match.FieldRef) -> Bits:
         """Return where a field is stored. Raises UnsupportedError for one that only ovn-controller has."""

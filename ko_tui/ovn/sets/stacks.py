@@ -61,9 +61,7 @@ class Stacks:
         self._macs = {port: parse_mac(each.mac) or 0 for port, each in inside.items()}
         self._link_of = {port: self._link_number(network, each) for port, each in inside.items()}
         self._neighbours = self._find_neighbours(network)
-        self._physical = {
-            port.datapath.tunnel_key for port in network.ports.values() if port.type == "localnet"
-        }
+        self._physical = network.physical
         self.first = Fields(space)
         self._write_senders(network, senders)
         self._write_headers()

@@ -135,7 +135,7 @@ class Traffic:
     ) -> Iterator[tuple[Ending, PacketSet]]:
         for route, routed in fields.value(_ROUTE, packets).split().items():
             ending = replace(ending, route=self._routes.values[route])
-            if ending.fate is Fate.FORWARDED:
+            if ending.fate is Fate.FORWARDED or (ending.fate is Fate.UNRESOLVED and ending.flow):
                 for port, part in fields.value(OUTPORT, routed).split().items():
                     yield replace(ending, port=self.network.names.values[port]), part
             else:

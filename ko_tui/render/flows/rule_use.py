@@ -45,9 +45,9 @@ def _decided(use: RuleUse, most: int) -> str:
     if others:
         ports = join("; ", (f"IPv{family} {text}" for family, text in texts.items()))
     pattern = (
-        N_("Decides replies for connections from {sources} to {destinations}, within {ports}.")
+        N_("Decides replies for connections from {sources} to {destinations} ({ports}).")
         if use.is_reply
-        else N_("Decides connections from {sources} to {destinations}, within {ports}.")
+        else N_("Decides connections from {sources} to {destinations} ({ports}).")
     )
     return tr(
         pattern,

@@ -99,7 +99,7 @@ def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
             press=key,
             name=tr(_ROW_NAMES.get(cause.kind, N_("its database row"))),
         )
-    name = f"{cause.kind} {cause.path}"
+    name = f"{cause.kind} {cause.path}".strip()
     if "fix" in keys:
         return tr(
             "Press {press} to open {name}, {fix} to see which change would allow it.",

@@ -11,6 +11,7 @@ from uuid import UUID
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.errors import UsageError
 from ko_tui.ovn import DEMO, ConnectionSets, Fate, Protocol, Simulator, TooManyRulesError, load_database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.rows import Row
@@ -165,7 +166,7 @@ def test_an_update_equals_an_evaluation_from_scratch(model: ConnectionSets, seed
 def test_an_update_evaluates_only_what_a_new_rule_matches(model: ConnectionSets) -> None:
     sets = changed(model, new_flow(model, f"ip4.dst == {SERVER} && tcp.dst == 7 && ct.new", "drop;"))
     again = sets.stacks.every - sets.evaluate(sets.space.none).covered
-    assert again and again <= sets.to(SERVER) & sets.on(Protocol.TCP, 7, 7)
+    assert again and again <= sets.to(SERVER) & sets.on(Protocol.TCP, 7)
 
 
 def test_an_acl_before_the_load_balancer_drops_the_second_packet(model: ConnectionSets) -> None:
@@ -186,7 +187,7 @@ def test_an_acl_before_the_load_balancer_drops_the_second_packet(model: Connecti
 def test_an_unknown_action_makes_its_packets_unknown(model: ConnectionSets) -> None:
     sets = changed(model, new_flow(model, "tcp.dst == 7", "future_action(1); next;"))
     unknown = sets.evaluate().with_fate(Fate.UNKNOWN) & to_server(sets)
-    assert unknown == to_server(sets) & sets.on(Protocol.TCP, 7, 7)
+    assert unknown == to_server(sets) & sets.on(Protocol.TCP, 7)
     assert all("future_action" in ending.unsupported for ending in sets.evaluate().endings.of(unknown))
 
 
@@ -227,3 +228,10 @@ def test_it_is_usable_after_a_cancellation(model: ConnectionSets) -> None:
 def test_a_full_node_table_is_an_error(max_nodes: int) -> None:
     with pytest.raises(TooManyRulesError):
         ConnectionSets(simulator_of(MODEL_FILE), max_nodes=max_nodes).evaluate()
+
+
+@pytest.mark.parametrize("text", ["fd00:10:16::14", "10.16.0.0/16", "default/client"])
+def test_what_is_neither_an_address_nor_a_port_is_refused(model: ConnectionSets, text: str) -> None:
+    for select in (model.to, model.from_ports):
+        with pytest.raises(UsageError):
+            select(text)

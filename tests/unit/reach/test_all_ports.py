@@ -118,6 +118,26 @@ def test_one_source_gets_its_destinations_and_the_table_on_request(model: Cluste
     assert ReachQuery(sources="default/client", by="pod").run(model).columns
 
 
+def test_a_vpc_without_a_default_route_reaches_no_external_address() -> None:
+    demo = open_session(SessionOptions(demo=True))
+    assert [each.endpoints for each in openings(demo, sources="vpc2/tenant-a")] == [["vpc2/tenant-b"]]
+    assert isolation(demo, "default/underlay all", "vpc2/tenant-a").passed
+
+
+@pytest.mark.parametrize(
+    ("ports", "state"), [("> 2000", "allowed"), ("> 40000", "partly"), ("== 5353", "partly")]
+)
+def test_a_port_is_allowed_only_for_all_ephemeral_ports(model: Cluster, ports: str, state: str) -> None:
+    cluster = with_flows(model, ALLOW, match=f"outport == @np1.prod && tcp.src {ports}")
+    assert states_of(cluster, "default/client") == {state}
+
+
+def test_a_floating_ip_is_not_external_and_an_empty_service_is_not_listed(model: Cluster) -> None:
+    listed = openings(model, sources="default/dhcp-pod")
+    assert any(each.peers == ["pods behind 203.0.113.10/32"] for each in listed)
+    assert not any("svc/default/empty" in each.endpoints for each in listed)
+
+
 def test_clients_outside_are_cidrs(model: Cluster) -> None:
     match = "outport == @np1.prod && ip4.src == 1.0.0.0/8 && ip4.src != 1.0.0.0/9 && 80 <= tcp.dst <= 90"
     result = to_json(ReachQuery((API, "family=4")).run(with_flows(model, ALLOW, match=match)))

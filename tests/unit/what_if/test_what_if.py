@@ -28,7 +28,7 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol
 from ko_tui.render.lines import plain
 from ko_tui.render.what_if import comparison_lines
-from tests.support.changed_model import model_with_early_drop
+from tests.support.changed_model import changed_model, model_with_early_drop
 from tests.support.saved import ON_MODEL
 from tests.support.what_if import GROUP, model, told_of
 
@@ -72,6 +72,37 @@ def test_an_acl_that_only_second_packets_meet_loses_an_endpoint(model: Cluster) 
     (lost,) = (each for each in effects if "svc/default/web" in each.destination_keys and each.kind == "lost")
     assert lost.source_keys == ["default/server"]
     assert "10.16.0.13:8080 ✖" in lost.after
+
+
+def _with_allow_rule(model: Cluster, **columns: object) -> NetworkComparison:
+    """Compare with other columns in the flows of the rule of prod/np1."""
+    rows = model.rows("sb", "Logical_Flow", ("_uuid", "match")).value
+    uuids = [str(row["_uuid"]) for row in rows if "$np1.prod.ingress.allow.IPv4.0" in row["match"]]
+    changed = changed_model(*(("sb", "Logical_Flow", uuid, columns) for uuid in uuids))
+    return compared(model, changed.database("sb"), [end.key for end in model.inventory().endpoints])
+
+
+def test_clients_outside_are_compared(model: Cluster) -> None:
+    result = _with_allow_rule(
+        model, match="outport == @np1.prod && ip4.src == 198.51.100.0/24 && tcp.dst == 22"
+    )
+    (gained,) = (effect for effect in result.effects if effect.kind == "gained")
+    assert (gained.source_keys, gained.destination_keys) == (["198.51.100.0/24"], ["prod/api-6b9f7"])
+    assert gained.traffic == (PortRange(4, Protocol.TCP, 22, 22),)
+    assert not result.findings
+
+
+@pytest.mark.parametrize(
+    ("columns", "key"),
+    [
+        ({"priority": 3000}, "what_if.equal_priority"),
+        ({"match": "outport == @np1.prod && udp.src == 5353"}, "what_if.source_port"),
+    ],
+)
+def test_what_the_effects_do_not_show_is_unknown(
+    model: Cluster, columns: dict[str, object], key: str
+) -> None:
+    assert [finding.key for finding in _with_allow_rule(model, **columns).findings] == [key]
 
 
 def test_the_same_flows_change_nothing(model: Cluster) -> None:

@@ -217,6 +217,8 @@ class ReachQuery(Query[ReachResult], frozen=True):
         targets = grid_targets(cluster, is_target=is_target, cancel=cancel)
         if not targets:
             raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))
+        if not any(map(is_source, filter(has_own_port, cluster.inventory().endpoints))):
+            raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))
         frontend.preview(targets)
         columns = []
         for column in reach_grid(cluster, targets, is_source=is_source, cancel=cancel, nodes=nodes):

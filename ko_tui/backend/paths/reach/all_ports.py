@@ -15,14 +15,15 @@ from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import N_
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, MAX_PORT, Protocol
-from ko_tui.ovn.sets.connections import Connection
+from ko_tui.ovn.sets.connections import Connection, ConnectionSets
 from ko_tui.ovn.sets.endings import Ending, Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.sets.stacks import PROTOCOLS
 from ko_tui.util.bit_masks import set_bits
 
-FIRST_CLIENT_PORT = 1024
+CLIENT_PORTS = (1024, MAX_PORT)
+EPHEMERAL_PORTS = (32768, 60999)  # the default of net.ipv4.ip_local_port_range
 
 
 class AllPorts:
@@ -45,7 +46,7 @@ class AllPorts:
         with space.bounded():
             self.any_port = space.union(map(sets.on, PROTOCOLS))
             self.valid = sets.valid & self.any_port & space.between(Variable.SOURCE_PORT, 1, MAX_PORT)
-            self.usual = self.valid & space.between(Variable.SOURCE_PORT, FIRST_CLIENT_PORT, MAX_PORT)
+            self.usual = self.valid & space.between(Variable.SOURCE_PORT, *CLIENT_PORTS)
 
     def evaluate(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> Evaluation:
         with step(N_("evaluating the flows")):
@@ -97,14 +98,14 @@ class AllPorts:
             each for each in members if getattr(unchecked_policies(self.cluster, each), direction)
         )
 
-    def ports(self, connections: PacketSet) -> tuple[PortRange, ...]:
-        """Return the destination ports that occur in a set. Their family is 0."""
-        ranges = []
-        for protocol in PROTOCOLS:
-            for ports in self.space.ranges(connections & self.sets.on(protocol), Variable.PORT):
-                ends = () if protocol is Protocol.ICMP else (ports[0], ports[-1])
-                ranges.append(PortRange(0, protocol, *ends))
-        return tuple(dict.fromkeys(ranges))
+    def leaving(self, evaluation: Evaluation, *, is_reply: bool = False) -> PacketSet:
+        """Return the connections whose request or reply goes to a next hop outside OVN, resolved or not."""
+
+        def leaves(ending: Ending) -> bool:
+            may_resolve = self.sets.network.is_on_physical_network(ending.port)
+            return ending.is_reply == is_reply and (ending.fate is Fate.FORWARDED or may_resolve)
+
+        return evaluation.endings.where(leaves).packets
 
     def by_ports(
         self, connections: PacketSet, peer: Variable
@@ -116,7 +117,7 @@ class AllPorts:
             check_cancelled()
             ports = space.given(rest, {peer: space.member(rest, {})[peer]})
             peers = ~space.project(rest ^ ports, peer)
-            yield self.ports(ports), peers
+            yield port_ranges(self.sets, ports), peers
             rest -= peers
 
     def networks(self, addresses: PacketSet, others: PacketSet) -> list[str]:
@@ -178,14 +179,14 @@ def undecided(evaluation: Evaluation) -> PacketSet:
     return evaluation.with_fate(Fate.UNKNOWN) | evaluation.contested
 
 
-def leaving(evaluation: Evaluation, *, is_reply: bool = False) -> PacketSet:
-    """Return the connections whose request or reply goes to a next hop outside OVN, resolved or not."""
-
-    def leaves(ending: Ending) -> bool:
-        is_looked_up = ending.fate is Fate.UNRESOLVED and ending.flow is not None
-        return ending.is_reply == is_reply and (ending.fate is Fate.FORWARDED or is_looked_up)
-
-    return evaluation.endings.where(leaves).packets
+def port_ranges(sets: ConnectionSets, connections: PacketSet, family: int = 0) -> tuple[PortRange, ...]:
+    """Return the destination ports that occur in a set, as ranges of a ``family``."""
+    ranges = []
+    for protocol in PROTOCOLS:
+        for ports in sets.space.ranges(connections & sets.on(protocol), Variable.PORT):
+            ends = () if protocol is Protocol.ICMP else (ports[0], ports[-1])
+            ranges.append(PortRange(family, protocol, *ends))
+    return tuple(dict.fromkeys(ranges))
 
 
 def _vpc(endpoint: Endpoint) -> str:

@@ -24,14 +24,10 @@ _LOCK = threading.Lock()
 def connection_sets(cluster: Cluster, roster: Roster, family: int) -> ConnectionSets:
     """Return the connections of a roster's senders, which keep their numbers. Raises KoError.
 
-    One more sender stands for the clients outside whose packets a node forwards. The cluster keeps the result: after
-    a change of the flows, only what that affects is evaluated again.
+    The cluster keeps the result: after a change of the flows, only what that affects is evaluated again.
     """
     simulator = load_simulator(cluster).value
-    senders = senders_of(cluster, roster.senders, family)
-    nodes = (senders[roster.numbers[node.key]] for node in roster.members(roster.nodes))
-    outside = [node._replace(addresses=(), is_outside=True) for node in nodes if node.addresses][:1]
-    hosts = Hosts(family, [*senders, *outside], _destinations(roster, family))
+    hosts = Hosts(family, senders_of(cluster, roster.senders, family), _destinations(roster, family))
     key = ("connection sets", family)
     with _LOCK:
         cached = cluster.cache.peek(key)
@@ -45,7 +41,10 @@ def connection_sets(cluster: Cluster, roster: Roster, family: int) -> Connection
 
 
 def senders_of(cluster: Cluster, endpoints: Sequence[Endpoint], family: int) -> list[Sender]:
-    """Return endpoints as senders, with the next hops that a trace would choose. Raises ClusterError."""
+    """Return endpoints as senders, with the next hops that a trace would choose. Raises ClusterError.
+
+    One more sender stands for the clients outside whose packets a node forwards.
+    """
     links: dict[tuple[str, ...], Link] = {}
     senders = []
     for endpoint in endpoints:
@@ -55,7 +54,10 @@ def senders_of(cluster: Cluster, endpoints: Sequence[Endpoint], family: int) -> 
             networks = (str(each) for each in parse_networks(endpoint.cidr) if each.version == family)
             links[place] = Link(",".join(networks), _gateway_mac(cluster, endpoint, family))
         senders.append(Sender(endpoint.lsp, endpoint.mac, addresses, links.get(place, Link())))
-    return senders
+    nodes = [
+        each for each, end in zip(senders, endpoints, strict=True) if end.kind == "node" and each.addresses
+    ]
+    return [*senders, *(node._replace(addresses=(), is_outside=True) for node in nodes[:1])]
 
 
 @background_work()  # sends no ARP request

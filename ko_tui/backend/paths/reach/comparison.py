@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from itertools import islice, product
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -23,6 +23,9 @@ from ko_tui.ovn.addresses import ANY_NETWORK, EXAMPLE_ADDRESS
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.util.bit_masks import masks_by_key, merge_masks, overlay, set_bits
 from ko_tui.util.regex import regex
+
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.reach.difference import Differences
 
 _COMPARED_PORT = regex(r"(?<![\w.:/\[])\d{1,5}(?![\w.:\]])")
 _MAX_DISPUTED = 1000  # pairs that are listed
@@ -128,7 +131,7 @@ def compare(
     endpoints: Sequence[Endpoint],
     witness: NetworkState | None = None,
 ) -> NetworkComparison:
-    """Compare the connections from ``endpoints`` to each other, to Services and to the outside.
+    """Compare the connections from ``endpoints`` to each other and to Services, and to and from the outside.
 
     What the difference can affect is also compared between ``before`` and ``witness``, which should be the same
     network. Raises RequestCancelledError and TooManyRulesError.
@@ -137,21 +140,38 @@ def compare(
 
     roster = Roster(endpoints)
     services = list(_services(before, after))
-    changed: list[tuple[Endpoint, Sequence[Change]]] = []
+    found = []
     disputed: list[tuple[Endpoint, Sequence[Change]]] = []
     with step(N_("evaluating the flows")):
         for family in (4, 6):
             if roster.with_family[family] or any(nic.ip(family) for nic in after.changed_nics.values()):
                 difference = Difference(before, roster, services, family)
-                changed += difference.to(after)
-                disputed += difference.to(witness) if witness else ()
-    effects = _effects(changed, roster, [*endpoints, *services])
+                found.append(difference.to(after))
+                disputed += difference.to(witness).changes if witness else ()
+    effects = _effects([change for each in found for change in each.changes], roster, [*endpoints, *services])
+    effects += _inbound_effects(found, roster)
+    effects += _effects_from_outside(before, after, _external_addresses(before, after, effects))
+    pairs = list(dict.fromkeys(islice(_pairs(disputed, roster), _MAX_DISPUTED)))
+    doubts = {doubt.key: doubt for each in reversed(found) for doubt in each.doubts}
+    return NetworkComparison(
+        effects, tuple(endpoints), findings=[*after.findings, *doubts.values()], disputed=pairs
+    )
+
+
+def _inbound_effects(found: Iterable[Differences], roster: Roster) -> Iterator[Effect]:
+    for client, receivers, lost, gained in (inbound for each in found for inbound in each.inbound):
+        for ports, outcomes in ((lost, Outcomes(CONNECTED, "")), (gained, Outcomes("", CONNECTED))):
+            if ports:
+                yield Effect((client,), tuple(roster.members(receivers)), merge_ranges(ports), *outcomes)
+
+
+def _external_addresses(before: NetworkState, after: NetworkState, effects: Iterable[Effect]) -> list[str]:
+    """Return the addresses of the NAT rules that have changed, or whose pods have."""
     changed_receivers = {ip for effect in effects for endpoint in effect.destinations for ip in endpoint.ips}
     addresses = {rule.external for rule in before.translations ^ after.translations}
-    addresses |= {rule.external for rule in after.translations if rule.internal in changed_receivers}
-    effects += _effects_from_outside(before, after, sorted(addresses))
-    pairs = list(dict.fromkeys(islice(_pairs(disputed, roster), _MAX_DISPUTED)))
-    return NetworkComparison(effects, tuple(endpoints), findings=after.findings, disputed=pairs)
+    return sorted(
+        addresses | {rule.external for rule in after.translations if rule.internal in changed_receivers}
+    )
 
 
 def _pairs(changed: Iterable[tuple[Endpoint, Sequence[Change]]], roster: Roster) -> Iterator[tuple[str, str]]:

@@ -103,7 +103,7 @@ class ConnectivityResult(Struct, frozen=True):
     run has left out.
     """
 
-    not_in_json = ("test", "error", "left", "unqueried_nodes")
+    not_in_json = ("test", "error", "left", "has_all_ports", "unqueried_nodes")
     also_in_json = ("name", "place", "passed", "problem")
 
     test: ConnectivityTest
@@ -114,6 +114,7 @@ class ConnectivityResult(Struct, frozen=True):
     error: KoError | None = None
     left: int = 0
     unqueried_nodes: int = 0
+    has_all_ports: bool = False
 
     @property
     def name(self) -> str:
@@ -200,12 +201,11 @@ class _Checker:
             count += len(results)
             left += sum(allowed and reach.key == "leaves" for reach, allowed in results)
             wrong += self._wrong_paths(request, results)
-        for text in test.to:
-            if parse_all_ports(text)[0]:
-                result = self._check_isolation(test, text)
-                count += result.paths
-                left += result.left
-                wrong += (*result.broken, *result.unknown)
+        isolation = [self._check_isolation(test, text) for text in test.to if parse_all_ports(text)[0]]
+        for result in isolation:
+            count += result.paths
+            left += result.left
+            wrong += (*result.broken, *result.unknown)
         if not count:
             raise InvalidTestsError(
                 tr(
@@ -216,7 +216,7 @@ class _Checker:
                 tr("Specify a source that is neither skipped nor the destination itself."),
             )
         unknown, broken = _partition_unknown(wrong)
-        return ConnectivityResult(test, count, broken, unknown, left=left)
+        return ConnectivityResult(test, count, broken, unknown, left=left, has_all_ports=bool(isolation))
 
     def _check_isolation(self, test: ConnectivityTest, text: str) -> ConnectivityResult:
         from ko_tui.backend.paths.reach.isolation import check_isolation  # loads the engine

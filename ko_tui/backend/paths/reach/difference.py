@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache, partial
 from ipaddress import IPv4Network, IPv6Network, ip_network
-from itertools import product
+from itertools import chain, product
+from typing import Literal, NamedTuple
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import counted
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.paths.reach.all_ports import port_ranges
+from ko_tui.backend.paths.reach.difference_doubts import doubts_about
 from ko_tui.backend.paths.reach.network_state import Change, NetworkState, Outcomes, Traffic
 from ko_tui.backend.paths.reach.port_ranges import PortRange, split_ports
 from ko_tui.backend.paths.reach.roster import Roster
@@ -17,20 +22,38 @@ from ko_tui.backend.paths.reach.state_sets import StateSets
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import ANY_NETWORK, parse_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
-from ko_tui.ovn.sets.changes import changed_destinations
+from ko_tui.ovn.sets.changes import changed_prefixes
 from ko_tui.ovn.sets.evaluation import Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.ovn.sets.stacks import PROTOCOLS
-from ko_tui.util.bit_masks import set_bits
+from ko_tui.util.bit_masks import merge_masks, set_bits
 
 _SHORTEST_SERVICE_PREFIX = 12  # Kubernetes allows no larger network for Services
+_TARGET = (Variable.DESTINATION, Variable.PROTOCOL, Variable.PORT)
 _Values = Mapping[Variable, int]
 Changes = Iterator[tuple[Endpoint, Sequence[Change]]]
 """What changes for each destination."""
 
 
+class Inbound(NamedTuple):
+    """The ports of some pods at which the requests of a ``client`` outside no longer arrive, or now do."""
+
+    client: Endpoint
+    receivers: int
+    lost: tuple[PortRange, ...]
+    gained: tuple[PortRange, ...]
+
+
+class Differences(NamedTuple):
+    """All that differs in one IP family."""
+
+    changes: Sequence[tuple[Endpoint, Sequence[Change]]]
+    inbound: Sequence[Inbound]
+    doubts: Sequence[Finding]
+
+
 class Difference:
-    """Compares one state with others in one IP family: from a roster to its senders, to Services and to the outside.
+    """Compares one state with others in one IP family: between a roster and the outside, itself and Services.
 
     The methods raise RequestCancelledError and TooManyRulesError.
     """
@@ -46,21 +69,28 @@ class Difference:
         self._space = self._sets.space
         self._gateway_addresses = {rule.external for rule in state.translations}
         with self._space.bounded():
-            from_pods = ~self._sets.from_senders(
-                set_bits(roster.nodes)
-            )  # a node sends only to ports through OVN
+            inside = self._sets.from_inside
+            # A node sends only to ports through OVN.
+            from_pods = inside - self._sets.from_senders(set_bits(roster.nodes))
             self._to_services = self._space.union(self._service_ports()) & from_pods
             to_senders = self._space.between(Variable.DESTINATION, 0, len(roster.senders) - 1)
-            self._question = to_senders | self._to_services | (self._sets.to_outside & from_pods)
+            self._question = (to_senders & inside) | self._to_services | (self._sets.to_outside & from_pods)
+            self._question |= self._to_pods_behind_nodes() - inside
+
+    def _to_pods_behind_nodes(self) -> PacketSet:
+        roster = self._roster
+        vpcs = {node.vpc for node in roster.members(roster.nodes)}
+        pods = roster.mask(sender for sender in roster.senders if sender.vpc in vpcs) & ~roster.nodes
+        return self._space.among(Variable.DESTINATION, set_bits(pods))
 
     def _service_ports(self) -> Iterator[PacketSet]:
         for number, service in enumerate(self._services, len(self._roster.senders)):
             to_service = self._space.equal(Variable.DESTINATION, number)
             for port in service_ports(service):
-                yield to_service & self._sets.on(port.protocol, port.number, port.number)
+                yield to_service & self._sets.on(port.protocol, port.number)
 
-    def to(self, state: NetworkState) -> Changes:
-        """Yield what is different in a state. The next call compares only what this state can affect."""
+    def to(self, state: NetworkState) -> Differences:
+        """Return what is different in a state. The next call compares only what this state can affect."""
         with self._space.bounded():
             self._sets.evaluate(self._question)
             self._sets.evaluate(self._to_services, Extent.HAIRPINS)
@@ -68,10 +98,14 @@ class Difference:
             unaffected = after.evaluation.covered
             suspects = self._suspects(after, self._question - unaffected)
             self._gateway_addresses |= {rule.external for rule in state.translations}
-            yield from self._inside(after, suspects)
-            for destination, values in self._outside(after, suspects):
-                yield destination, list(self._changes(after, destination, values, suspects))
+            inside = suspects & self._sets.from_inside
+            differences = Differences(
+                [*self._inside(after, inside), *self._outside(after, inside)],
+                list(self._inbound(after, self._question - unaffected - self._sets.from_inside)),
+                list(doubts_about(self._sets, after.sets, self._question - unaffected, suspects)),
+            )
             self._question = self._question - unaffected if unaffected else suspects
+            return differences
 
     def _suspects(self, after: StateSets, affected: PacketSet) -> PacketSet:
         """Return the connections that end differently for some backend or next hop, or that may."""
@@ -111,7 +145,7 @@ class Difference:
         known: dict[object, list[Change]] = {}
         for number in counted(list(set_bits(numbers)), N_("{done:,} of {count:,} destinations compared")):
             destination = destinations[number]
-            values = {Variable.DESTINATION: number}
+            values = {Variable.DESTINATION: number, Variable.OUTSIDE: 0}
             is_unique = (
                 not destination.lsp or after.shares_address(destination) or space.given(unknown, values)
             )
@@ -120,26 +154,46 @@ class Difference:
                 known[key] = list(self._changes(after, destination, values, suspects))
             yield destination, known[key]
 
-    def _outside(self, after: StateSets, suspects: PacketSet) -> Iterator[tuple[Endpoint, _Values]]:
-        """Yield each prefix that the changed flows name, and "any", with an address that is in no longer one."""
-        if not (suspects := suspects & self._sets.to_outside):
+    def _outside(self, after: StateSets, suspects: PacketSet) -> Changes:
+        for destination, _ in self._prefixes(after, suspects & self._sets.to_outside, "dst"):
+            to = self._sets.destination(destination.ips[0])
+            yield destination, list(self._changes(after, destination, to, suspects))
+
+    def _inbound(self, after: StateSets, affected: PacketSet) -> Iterator[Inbound]:
+        space = self._space
+        affected &= space.equal(Variable.SOURCE_PORT, DEFAULT_SOURCE_PORT)
+        old, new = (state.sets.accepted(affected) for state in (self._before, after))
+        ports = cache(partial(port_ranges, self._sets, family=self._family))
+        for client, changed in self._prefixes(after, old ^ new, "src"):
+            lost, gained = (space.project(changed & side, *_TARGET) for side in (old, new))
+            numbers = chain.from_iterable(space.ranges(changed, Variable.DESTINATION))
+            receivers = merge_masks(
+                (
+                    tuple(ports(space.given(side, {Variable.DESTINATION: n})) for side in (lost, gained)),
+                    1 << n,
+                )
+                for n in numbers
+            )
+            yield from (Inbound(client, mask, *ranges) for ranges, mask in receivers.items())
+
+    def _prefixes(
+        self, after: StateSets, suspects: PacketSet, end: Literal["src", "dst"]
+    ) -> Iterator[tuple[Endpoint, PacketSet]]:
+        """Yield each prefix that the changed flows name, and "any", with the connections that are in no longer one."""
+        if not suspects:
             return
         own = {*(sender.cidr for sender in self._roster.senders), *self._gateway_addresses}
         own.update(address for sender in self._roster.senders for address in sender.ips[1:])
         suspects -= self._sets.outside_in(network for text in own for network in parse_networks(text))
-        named = changed_destinations(self._sets.network, after.sets.network) | {
-            ip_network(ANY_NETWORK[self._family])
-        }
+        named = changed_prefixes(self._sets.network, after.sets.network, end)
+        named.add(ip_network(ANY_NETWORK[self._family]))
         for network in sorted(named, key=lambda network: (-network.prefixlen, str(network))):
-            within = self._sets.outside_in([network])
-            example = self._sets.example(suspects & within)
+            within = suspects & self._sets.outside_in([network]) & self._sets.valid
             suspects -= within
+            example = self._sets.example(within)
             if example is not None and not self._has_services(network):
-                values = {
-                    variable: example.values[variable]
-                    for variable in (Variable.DESTINATION, Variable.OUTSIDE)
-                }
-                yield Endpoint("address", str(network), ips=(example.destination,)), values
+                address = example.source if end == "src" else example.destination
+                yield Endpoint("address", str(network), ips=(address,)), within
 
     def _has_services(self, network: IPv4Network | IPv6Network) -> bool:
         addresses = (

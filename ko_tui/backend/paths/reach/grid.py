@@ -34,7 +34,7 @@ _GROUP_OF: Mapping[Grouping, Callable[[Endpoint], str]] = {
     "node": attrgetter("node"),
     "pod": attrgetter("display_key"),
 }
-_FEW_TARGETS = 20  # for more Services, one list of all EndpointSlices replaces a request for each
+FEW_SERVICES = 20  # for more Services, one list of all EndpointSlices replaces a request for each
 
 
 class GridTarget(Struct, frozen=True):
@@ -174,7 +174,7 @@ def reach_grid(
     reachability.expected = [
         TargetPort(each.service, each.request.protocol, each.request.dst_port) for each in targets
     ]
-    if len(targets) > _FEW_TARGETS:
+    if len(targets) > FEW_SERVICES:
         list_in_parallel(cluster, ["EndpointSlice"])
     sources = 0
     with step(N_("{done:,} of {count:,} Services traced"), len(targets)) as counter:

@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.network.services.proxy import service_proxy
-from ko_tui.backend.paths.reach.all_ports import AllPorts, each_family, leaving, undecided
+from ko_tui.backend.paths.reach.all_ports import AllPorts, each_family, undecided
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -39,7 +39,7 @@ def check_isolation(cluster: Cluster, roster: Roster, sources: int, receivers: i
         with ports.space.bounded():
             leaks += [*_leaks(ports, sources, receivers), *_without_ports(ports, sources, receivers)]
             left |= ports.senders(
-                leaving(ports.evaluate(ports.sent_by(sources), Extent.REQUESTS)) & ports.usual
+                ports.leaving(ports.evaluate(ports.sent_by(sources), Extent.REQUESTS)) & ports.usual
             )
     worst: dict[str, _Leak] = {}
     for reach, request in sorted(leaks, key=lambda leak: not leak[0].reached):
@@ -58,15 +58,17 @@ def _leaks(ports: AllPorts, sources: int, receivers: int) -> Iterator[_Leak]:
     arrived = ports.reaching(receivers, sent, Extent.REQUESTS)
     unenforced = ports.sent_by(ports.unenforced(sources, "egress"))
     unenforced |= ports.reaching(ports.unenforced(receivers, "ingress"), sent, Extent.REQUESTS)
-    for source, request in _packets(ports, arrived - unenforced - undecided(evaluation)):
+    certain = arrived - unenforced - undecided(evaluation)
+    direct = ports.addressed_to(roster.members(receivers))
+    for source, request in (*_packets(ports, certain & direct), *_packets(ports, certain - direct)):
         yield Reach(source, True), request
-    elsewhere = ports.addressed_to(roster.senders) - ports.addressed_to(roster.members(receivers)) - arrived
+    elsewhere = ports.addressed_to(roster.senders) - direct - arrived
     returns = ports.routed_to(receivers) | ports.addressed_to(_proxied_services(ports, receivers))
     for key, connections, why in (
         ("unenforced", arrived & unenforced, tr("A NetworkPolicy applies that OVN does not enforce.")),
         ("contested", evaluation.contested - elsewhere, tr("Rules of equal priority disagree.")),
         ("undecided", evaluation.with_fate(Fate.UNKNOWN), tr("Some connections could not be evaluated.")),
-        ("leaves", leaving(evaluation) & returns, tr("The path continues outside OVN.")),
+        ("leaves", ports.leaving(evaluation) & returns, tr("The path continues outside OVN.")),
     ):
         for source, request in _packets(ports, connections & sent):
             yield Reach.undecided(source, key, why), request

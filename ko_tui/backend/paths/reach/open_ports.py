@@ -12,15 +12,25 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.names.lookup import service_ports
-from ko_tui.backend.paths.reach.all_ports import AllPorts, each_family, leaving, undecided
+from ko_tui.backend.model.slow_reads import list_in_parallel
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.services.endpoints import lacks_ready_endpoint
+from ko_tui.backend.paths.reach.all_ports import (
+    EPHEMERAL_PORTS,
+    AllPorts,
+    each_family,
+    port_ranges,
+    undecided,
+)
+from ko_tui.backend.paths.reach.grid import FEW_SERVICES
 from ko_tui.backend.paths.reach.openings import Opening, OpeningState, OpenPorts
 from ko_tui.backend.paths.reach.peer_names import PeerNames
 from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import parse_networks
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import is_plain_address, parse_networks
 from ko_tui.ovn.sets.endings import Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
 from ko_tui.ovn.sets.space import PacketSet, Variable
@@ -29,6 +39,8 @@ _Ports = tuple[PortRange, ...]
 _States = Mapping[OpeningState, PacketSet]
 _ANY_ADDRESS = {4: "0.0.0.0/0", 6: "::/0"}
 _EXAMPLE_PORT = 80
+_EXTERNAL = N_("external {network}")
+_TRANSLATED = N_("pods behind {network}")
 
 
 def open_to(
@@ -53,7 +65,7 @@ def open_to(
                     table.add(ports, state, ranges, list(roster.members(ports.senders(peers))))
             if is_source is None and subject.kind != "node":
                 outside = addressed - ports.sets.from_inside
-                table.add_outside(ports, _inbound(ports, own, outside, Extent.REQUESTS), outside)
+                table.add_outside(ports, _inbound(ports, own, outside, Extent.REQUESTS), outside, _EXTERNAL)
             table.add_portless(ports, sources)
     return OpenPorts(subject.key, "ingress", table.openings(PeerNames(cluster, roster, subject)))
 
@@ -73,8 +85,9 @@ def open_from(cluster: Cluster, subject: Endpoint) -> OpenPorts:
                         table.add(
                             ports, state, ranges, [owners[address] for address in ports.addresses(peers)]
                         )
-            states["allowed"] |= states.pop("leaves")
-            table.add_outside(ports, states, ports.sets.to_outside)
+            translated = ports.sets.accepted(ports.sent_by(own))
+            for label, part in ((_TRANSLATED, translated), (_EXTERNAL, ~translated)):
+                table.add_outside(ports, _within(states, part), ports.sets.to_outside, label)
             table.add_portless(ports, roster.all & ~own)
     return OpenPorts(subject.key, "egress", table.openings(PeerNames(cluster, roster, subject)))
 
@@ -88,13 +101,14 @@ def _inbound(ports: AllPorts, own: int, connections: PacketSet, extent: Extent) 
         "unbound": arrived if own & ports.unbound else arrived & ports.sent_by(ports.unbound),
         "unenforced": arrived if ports.unenforced(own, "ingress") else arrived & unenforced,
         "allowed": arrived & evaluation.with_fate(Fate.DELIVERED),
-        "leaves": leaving(evaluation) & ports.routed_to(own) | arrived & leaving(evaluation, is_reply=True),
+        "leaves": ports.leaving(evaluation) & ports.routed_to(own)
+        | arrived & ports.leaving(evaluation, is_reply=True),
         "no_reply": arrived,
     }
-    return _first_states(states, connections & ports.usual)
+    return _with_partly(ports, _first_states(states, connections & ports.usual))
 
 
-def _outbound(ports: AllPorts, own: int) -> dict[OpeningState, PacketSet]:
+def _outbound(ports: AllPorts, own: int) -> _States:
     sent = ports.sent_by(own)
     evaluation = ports.evaluate(sent)
     returning = ports.sets.returning(sent)
@@ -104,7 +118,8 @@ def _outbound(ports: AllPorts, own: int) -> dict[OpeningState, PacketSet]:
         to_itself = _sent_states(ports, own, ports.evaluate(hairpins, Extent.HAIRPINS))
         for state, connections in _first_states(to_itself, hairpins).items():
             states[state] |= connections
-    return states
+    states["leaves"] -= _to_empty_services(ports, states["leaves"])
+    return _with_partly(ports, states)
 
 
 def _sent_states(ports: AllPorts, own: int, evaluation: Evaluation) -> _States:
@@ -113,15 +128,16 @@ def _sent_states(ports: AllPorts, own: int, evaluation: Evaluation) -> _States:
     unanswered = evaluation.endings.where(lambda ending: ending.is_reply).packets & ports.reaching(
         ports.roster.all, sent
     )
-    left = leaving(evaluation)
+    left = ports.leaving(evaluation) | ports.leaving(evaluation, is_reply=True)
+    external = ports.sets.to_outside - ports.sets.accepted(sent)
     passed = answered | unanswered | left
     unenforced = ports.reaching(ports.unenforced(ports.roster.all, "ingress"), sent)
     return {
         "undecided": undecided(evaluation),
         "unbound": passed if own & ports.unbound else ports.reaching(ports.unbound, sent),
         "unenforced": passed if ports.unenforced(own, "egress") else unenforced,
-        "allowed": answered,
-        "leaves": left | leaving(evaluation, is_reply=True),
+        "allowed": answered | (left & external),
+        "leaves": left,
         "no_reply": unanswered,
     }
 
@@ -133,6 +149,40 @@ def _first_states(states: _States, connections: PacketSet) -> dict[OpeningState,
         disjoint[state] = connections & members
         connections -= members
     return disjoint
+
+
+def _with_partly(ports: AllPorts, states: _States) -> _States:
+    """Return the states in which a port is allowed only if it is for all ephemeral source ports and next hops."""
+    space = ports.space
+    allowed = states["allowed"]
+    failing = space.between(Variable.SOURCE_PORT, *EPHEMERAL_PORTS) - allowed
+    unreliable = space.without(failing, Variable.SOURCE_PORT, Variable.NEXT_HOP)
+    return {**_within(states, unreliable), "allowed": allowed - unreliable, "partly": allowed & unreliable}
+
+
+def _within(states: _States, connections: PacketSet) -> _States:
+    return {state: members & connections for state, members in states.items()}
+
+
+def _served(ports: AllPorts) -> Iterator[tuple[Endpoint, str, PacketSet]]:
+    """Yield each Service with the name of each port, and the connections to that."""
+    on = cache(ports.sets.on)
+    for service in ports.roster.endpoints.values():
+        if service.kind == "service" and is_plain_address(address := service.ip(ports.family)):
+            for port in service_ports(service):
+                yield service, port.name, ports.sets.to(address) & on(port.protocol, port.number)
+
+
+def _to_empty_services(ports: AllPorts, connections: PacketSet) -> PacketSet:
+    """Return those of some connections whose Service has no ready endpoint, so that no proxy serves it either."""
+    served = [(service, port, packets) for service, port, packets in _served(ports) if packets & connections]
+    if len(served) > FEW_SERVICES:
+        list_in_parallel(ports.cluster, ["EndpointSlice"])
+    return ports.space.union(
+        packets
+        for service, port, packets in served
+        if read_or(False, lacks_ready_endpoint, ports.cluster, service, port, ports.family)
+    )
 
 
 def _receivers(ports: AllPorts, own: int) -> Iterator[tuple[Sequence[Endpoint], PacketSet]]:
@@ -147,16 +197,8 @@ def _receivers(ports: AllPorts, own: int) -> Iterator[tuple[Sequence[Endpoint], 
             members,
             ports.addressed_to(members) & (ports.reaching(others, sent) | ports.routed_to(others) | unknown),
         )
-    services = [
-        each for each in roster.endpoints.values() if each.kind == "service" and each.ip(ports.family)
-    ]
-    on = cache(ports.sets.on)
-    served = (
-        ports.sets.to(each.ip(ports.family)) & on(port.protocol, port.number, port.number)
-        for each in services
-        for port in service_ports(each)
-    )
-    yield services, ports.space.union(served)
+    served = list(_served(ports))
+    yield [service for service, _, _ in served], ports.space.union(packets for _, _, packets in served)
 
 
 class _Table:
@@ -179,9 +221,9 @@ class _Table:
         peers &= (
             roster.with_family[ports.family] if roster.bit(self._subject) & ports.portless else ports.portless
         )
-        self.add(ports, "unbound", ports.ports(ports.any_port), list(roster.members(peers)))
+        self.add(ports, "unbound", port_ranges(ports.sets, ports.any_port), list(roster.members(peers)))
 
-    def add_outside(self, ports: AllPorts, states: _States, outside: PacketSet) -> None:
+    def add_outside(self, ports: AllPorts, states: _States, outside: PacketSet, label: str) -> None:
         """Add the addresses that are in no overlay subnet of the subject's VPC."""
         subnets = {
             each.cidr for each in self._roster.senders if each.vpc == self._subject.vpc and not each.vlan
@@ -199,7 +241,7 @@ class _Table:
                 example = ports.example(
                     connections & outside & peers, Extent.REPLIES if self._is_egress else Extent.REQUESTS
                 )
-                names = _outside_names(networks, excluded)
+                names = _outside_names(label, networks, excluded)
                 request = ports.request(example) if example else None
                 self._outside.append(Opening(state, ranges, names, (), networks, excluded, request))
 
@@ -240,15 +282,17 @@ class _Table:
 
 
 def _common_first(by_family: Mapping[int, _Ports]) -> Iterator[tuple[int, _Ports]]:
-    """Yield the ranges that all IP families have, as family 0, and then the others of each."""
-    first, *others = by_family.values()
-    if common := tuple(each for each in first if all(each in ranges for ranges in others)):
+    """Yield the ranges of each IP family. If the other has all those of one, these come first, as family 0."""
+    common = min(by_family.values(), key=len)
+    if common and all(set(common) <= set(ranges) for ranges in by_family.values()):
         yield 0, common
+    else:
+        common = ()
     for family, ranges in by_family.items():
         if rest := tuple(each for each in ranges if each not in common):
             yield family, rest
 
 
-def _outside_names(networks: Sequence[str], excluded: Sequence[str]) -> list[str]:
-    names = [tr("external {network}", network=network) for network in networks]
+def _outside_names(label: str, networks: Sequence[str], excluded: Sequence[str]) -> list[str]:
+    names = [tr(label, network=network) for network in networks]
     return [tr("{group} (except {names})", group=names[0], names=", ".join(excluded))] if excluded else names

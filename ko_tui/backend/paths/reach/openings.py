@@ -10,7 +10,7 @@ from msgspec import Struct
 from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.backend.paths.trace.request import TraceRequest
 
-OpeningState = Literal["allowed", "no_reply", "leaves", "unbound", "unenforced", "undecided"]
+OpeningState = Literal["allowed", "partly", "no_reply", "leaves", "unbound", "unenforced", "undecided"]
 UNKNOWN_STATES = frozenset({"leaves", "unbound", "unenforced", "undecided"})
 
 

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.backend.model.flows.owners import flow_objects
-from ko_tui.backend.paths.reach.all_ports import AllPorts, each_family, undecided
+from ko_tui.backend.paths.reach.all_ports import AllPorts, each_family, port_ranges, undecided
 from ko_tui.backend.paths.reach.peer_names import PeerNames
 from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.backend.paths.reach.roster import Roster
@@ -63,7 +63,7 @@ class _Ends(Struct):
             return
         self.example = self.example or ports.request(example)
         self.is_contested |= bool(connections & ports.evaluate(connections).contested)
-        self.ports += (replace(each, family=ports.family) for each in ports.ports(connections))
+        self.ports += port_ranges(ports.sets, connections, ports.family)
         self.senders |= ports.senders(connections)
         self._add_destinations(ports, connections)
         if connections - ports.sets.from_inside:

@@ -23,6 +23,7 @@ from ko_tui.backend.paths.reach.results import Leg
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer, TargetPort
 from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.ovn.packet import Protocol, split_port
 from ko_tui.ovn.sets.endings import Ending, Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
@@ -136,7 +137,9 @@ class Survey:
         on = cache(self._sets.on)
         ports = ((end.ip(self._family), protocol, port) for end, protocol, port in targets)
         return self._space.union(
-            self._sets.to(address) & on(protocol, port, port) for address, protocol, port in ports if address
+            self._sets.to(address) & on(protocol, port)
+            for address, protocol, port in ports
+            if is_plain_address(address)
         )
 
     def _evaluation(self, extent: Extent) -> tuple[Evaluation, Labels[Ending]]:
