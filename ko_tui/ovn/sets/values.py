@@ -13,6 +13,7 @@ from ko_tui.ovn.sets.space import PacketSet, Space, Variable
 
 Constants = Sequence[tuple[int, int]]
 """Values with their masks; -1 for all bits."""
+_Index = dict[int, PacketSet | list[PacketSet]]  # a list is joined when it is first needed
 _FEW_LAYERS = 4  # need no index
 
 
@@ -26,15 +27,18 @@ class Cases:
     def __init__(self, pairs: Iterable[tuple[int, PacketSet]]) -> None:
         self.pairs = list(pairs)
         self.unions: dict[tuple[int, int, int, Constants], PacketSet] = {}  # a cache
-        self._indexes: dict[tuple[int, int], dict[int, list[PacketSet]]] = {}
+        self._indexes: dict[tuple[int, int], _Index] = {}
 
-    def index(self, offset: int, mask: int) -> dict[int, list[PacketSet]]:
+    def index(self, offset: int, mask: int) -> _Index:
         """Return the sets by some bits of their constants."""
         index = self._indexes.get((offset, mask))
         if index is None:
-            index = self._indexes[offset, mask] = {}
+            lists = defaultdict(list)
             for value, packets in self.pairs:
-                index.setdefault(value >> offset & mask, []).append(packets)
+                lists[value >> offset & mask].append(packets)
+            index = self._indexes[offset, mask] = {
+                key: sets if len(sets) > 1 else sets[0] for key, sets in lists.items()
+            }
         return index
 
 
@@ -69,10 +73,11 @@ class Layer(NamedTuple):
         """Return which of its packets have a value, or None. The set says nothing about other packets."""
         source = self.source
         if isinstance(source, Cases):
-            sets = source.index(self.offset, mask).get(value)
-            if sets and len(sets) > 1:
-                sets[:] = [space.union(sets)]
-            return sets[0] if sets else None
+            index = source.index(self.offset, mask)
+            packets = index.get(value)
+            if isinstance(packets, list):
+                packets = index[value] = space.union(packets)
+            return packets
         if isinstance(source, int):
             return space.all if source >> self.offset & mask == value else None
         if value in source.excluded and mask.bit_count() == space.widths[source.variable]:
@@ -136,11 +141,16 @@ class Value:
         if len(self.layers) <= _FEW_LAYERS:
             return range(len(self.layers))
         if mask not in self._indexes:
-            index = self._indexes[mask] = defaultdict(self._free.copy)
-            for number in set(range(len(self.layers))).difference(self._free):
-                for constant in self.layers[number].constants(mask):
-                    index[constant].append(number)
+            self._indexes[mask] = self._layers_by_constant(mask)
         return self._indexes[mask].get(value, self._free)
+
+    def _layers_by_constant(self, mask: int) -> dict[int, list[int]]:
+        index: dict[int, list[int]] = {}
+        for number in set(range(len(self.layers))).difference(self._free):
+            alone = [*self._free, number]  # shared by thousands of constants
+            for constant in self.layers[number].constants(mask):
+                index[constant] = [*index[constant], number] if constant in index else alone
+        return index
 
     def cases(self, layer: Layer) -> Iterator[tuple[int, PacketSet]]:
         """Yield the constants of a layer with their selectors. Raises UnsupportedError for a variable."""

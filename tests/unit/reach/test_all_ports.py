@@ -78,7 +78,7 @@ def with_flows(model: Cluster, text: str, **columns: Any) -> Cluster:
 def test_open_ports_are_named_as_the_policy_does(model: Cluster) -> None:
     allowed = {each.peers[0]: opening_ports(each) for each in openings(model, API) if each.state == "allowed"}
     assert allowed["role=client in default"] == "TCP 80"
-    assert allowed["its node"].startswith("all traffic")
+    assert allowed["its node"].endswith("all traffic")
 
 
 @pytest.mark.parametrize("family", ["family=4", "family=6"])

@@ -62,6 +62,7 @@ class Examples:
         self._roster = roster
         self._kinds = kinds
         self._named = named
+        self._masks: dict[int, int] = {}  # one object for each: a grid keeps thousands of equal ones
         self._by_rules: dict[Hashable, dict[Hashable, int]] = {}
         self._shared = defaultdict[Hashable, defaultdict[Hashable, list[_Shared]]](lambda: defaultdict(list))
 
@@ -79,9 +80,9 @@ class Examples:
                 alike, receivers, example = shared[position]
                 position += 1
                 if receivers & receiver and (common := sources & alike):
-                    parts.append((sources if common == sources else common, example))  # most masks are shared
+                    parts.append((common, example))
                     sources ^= common
-        return [(mask, example) for mask, example in parts if example]
+        return [(self._masks.setdefault(mask, mask), example) for mask, example in parts if example]
 
     def _by_node(
         self, way: Way, classes: Iterable[tuple[Endings, int]]
