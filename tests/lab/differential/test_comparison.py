@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
-from ko_tui.backend.paths.reach.network_state import NetworkState, Traffic
+from ko_tui.backend.paths.reach.network_state import CONNECTED, NetworkState, Traffic, _outputs
 from ko_tui.ovn.addresses import ANY_NETWORK, EXAMPLE_ADDRESS
 from ko_tui.ovn.packet import Protocol
 from tests.support.saved import open_model
@@ -187,7 +187,7 @@ def check(seed: int, size: int, changes: int) -> tuple[int, int]:
         inventory = replace(model, endpoints=(*cluster.nodes, *cluster.pods, *cluster.services))
         sources = [*cluster.nodes, *cluster.pods]
         destinations = [*inventory.endpoints, OUTSIDE]
-        connections = list(_connections(sources, destinations))
+        connections = [*_connections(sources, destinations), *_connections([OUTSIDE], cluster.pods)]
         _run(copy, list(cluster.rows()))
         databases = copy.databases()
         old = None
@@ -197,8 +197,8 @@ def check(seed: int, size: int, changes: int) -> tuple[int, int]:
             databases = copy.databases()
             with closing(before), closing(NetworkState(session, inventory, databases)) as after:
                 comparison = compare(before, after, sources)
-                old = old or [before.outcome(*connection).text for connection in connections]
-                new = [after.outcome(*connection).text for connection in connections]
+                old = old or [_outcome(before, cluster.nodes[0], *connection) for connection in connections]
+                new = [_outcome(after, cluster.nodes[0], *connection) for connection in connections]
             expected = {
                 (source.key, destination.key, traffic): outcomes
                 for (source, destination, traffic), outcomes in zip(
@@ -211,6 +211,14 @@ def check(seed: int, size: int, changes: int) -> tuple[int, int]:
             old = new
     count, changed = map(sum, zip(*totals, strict=True))
     return count, changed
+
+
+def _outcome(state: NetworkState, node: Endpoint, source: Endpoint, to: Endpoint, traffic: Traffic) -> str:
+    """Simulate a connection; of a client outside, the request that a node forwards."""
+    if source is not OUTSIDE:
+        return state.outcome(source, to, traffic).text
+    request = state._send(replace(node, ips=OUTSIDE.ips), to, traffic)
+    return CONNECTED if request and to.lsp in _outputs(request) else ""
 
 
 def _run(copy: OvnCopy, commands: Commands) -> None:

@@ -72,3 +72,11 @@ def test_a_cluster_with_a_stock_northd_gets_both_answers(capsys: pytest.CaptureF
     (finding,) = result["findings"]
     assert (status, result["effects"], finding["key"]) == (3, [], "what_if.stock_northd")
     assert finding["facts"]["pairs"] == LOSING
+
+
+def test_a_change_for_one_endpoint_of_a_service_is_not_disputed(capsys: pytest.CaptureFixture[str]) -> None:
+    manifest = Path(__file__).parents[3] / "docs" / "examples" / "vpc.yaml"
+    main(["--demo", "what-if", "--json", str(manifest)])
+    result = json.loads(capsys.readouterr().out)
+    assert any("svc/default/web" in effect["destinations"] for effect in result["effects"])
+    assert "what_if.other_flows" not in [finding["key"] for finding in result["findings"]]

@@ -29,6 +29,7 @@ from ko_tui.ovn.sets.stacks import PROTOCOLS
 from ko_tui.util.bit_masks import merge_masks, set_bits
 
 _SHORTEST_SERVICE_PREFIX = 12  # Kubernetes allows no larger network for Services
+_CHOICES = (Variable.BACKEND, Variable.NEXT_HOP, Variable.LABEL)  # an outcome covers all their values
 _TARGET = (Variable.DESTINATION, Variable.PROTOCOL, Variable.PORT)
 _Values = Mapping[Variable, int]
 Changes = Iterator[tuple[Endpoint, Sequence[Change]]]
@@ -96,15 +97,16 @@ class Difference:
             self._sets.evaluate(self._to_services, Extent.HAIRPINS)
             after = StateSets(state, self._roster, self._services, self._family, self._before)
             unaffected = after.evaluation.covered
-            suspects = self._suspects(after, self._question - unaffected)
+            affected = self._space.without(self._question - unaffected, *_CHOICES)
+            suspects = self._suspects(after, affected)
             self._gateway_addresses |= {rule.external for rule in state.translations}
             inside = suspects & self._sets.from_inside
             differences = Differences(
                 [*self._inside(after, inside), *self._outside(after, inside)],
-                list(self._inbound(after, self._question - unaffected - self._sets.from_inside)),
-                list(doubts_about(self._sets, after.sets, self._question - unaffected, suspects)),
+                list(self._inbound(after, affected - self._sets.from_inside)),
+                list(doubts_about(self._sets, after.sets, affected, suspects)),
             )
-            self._question = self._question - unaffected if unaffected else suspects
+            self._question = affected if unaffected else suspects
             return differences
 
     def _suspects(self, after: StateSets, affected: PacketSet) -> PacketSet:
@@ -119,8 +121,9 @@ class Difference:
         for address, senders in after.by_snat.items():  # the rules of a NAT gateway have no flows
             translated = self._sets.from_senders(set_bits(senders & ~before.by_snat.get(address, 0)))
             differences.append(translated & self._sets.to_outside)
-        choices = (Variable.BACKEND, Variable.NEXT_HOP, Variable.LABEL)
-        return self._question & self._space.union(self._space.without(each, *choices) for each in differences)
+        return self._question & self._space.union(
+            self._space.without(each, *_CHOICES) for each in differences
+        )
 
     def _hairpin_suspects(self, after: StateSets) -> PacketSet:
         """Return the hairpins that end differently, for the Services that have such a sender as a backend."""
