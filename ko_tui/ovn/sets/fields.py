@@ -126,7 +126,7 @@ class Fields:
         return value
 
     def among(self, bits: Bits, packets: PacketSet, constants: Constants) -> PacketSet:
-        """Return which of some packets have one of these values. The set says nothing about other packets."""
+        """Return which of some packets have one of these values. The set is not valid for other packets."""
         first, *others = self.read(bits, packets)
         if not others:
             return first.among(constants)

@@ -17,7 +17,7 @@ from ko_tui.ovn.simulate.packet_state import Ct, Proto
 
 
 class Matcher:
-    """Matches ``packets`` whose ``fields`` no longer change. Its sets say nothing about other packets."""
+    """Matches ``packets`` whose ``fields`` no longer change. Its sets are not valid for other packets."""
 
     def __init__(self, network: Network, fields: Fields, packets: PacketSet) -> None:
         self.network = network

@@ -70,7 +70,7 @@ class Layer(NamedTuple):
         return [self.source >> self.offset & mask]
 
     def selector(self, space: Space, value: int, mask: int) -> PacketSet | None:
-        """Return which of its packets have a value, or None. The set says nothing about other packets."""
+        """Return which of its packets have a value, or None. The set is not valid for other packets."""
         source = self.source
         if isinstance(source, Cases):
             index = source.index(self.offset, mask)
@@ -99,7 +99,7 @@ class Value:
         self._matching: dict[Constants, PacketSet] = {}
 
     def among(self, constants: Constants) -> PacketSet:
-        """Return the packets that have one of some values. The set says nothing about packets that were not read."""
+        """Return the packets that have one of some values. The set is not valid for packets that were not read."""
         key = tuple(constants)  # many rules have address sets with the same members
         if key not in self._matching:
             parts = self._selected(key)
