@@ -299,7 +299,6 @@ def repairs_of(session: Cluster, packet: str) -> list[Repair]:
     return find_repairs(session, OvnCopy(session), parse_line(packet)).repairs
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("described")
 def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     enter = ("ip", "netns", "exec", gateway, *NAT.split())

@@ -73,7 +73,8 @@ class StateSets:
         """Return sources by the text of their ConnectionOutcome. What the sets cannot decide is simulated."""
         classes = self.evaluation.endings.senders({**values, Variable.BACKEND: 0})
         if destination.kind == "address":
-            blocks = refine(sources, [*classes.values(), *self.by_snat.values()])
+            next_hops = self._senders(self._returning, values)
+            blocks = refine(sources, [*classes.values(), *self.by_snat.values(), next_hops])
             texts = [(self._simulate(lowest_bit(block), destination, traffic), block) for block in blocks]
         elif destination.kind == "service":
             texts = self._service_texts(values, sources)
@@ -92,6 +93,11 @@ class StateSets:
     @cached_property
     def _stalled(self) -> PacketSet:
         return self.sets.stalled(self.evaluation)
+
+    @cached_property
+    def _returning(self) -> PacketSet:
+        """The connections of gateway pods that are routed to themselves. They stand for no other sender."""
+        return self.sets.returning(self.evaluation.covered & self.sets.to_outside)
 
     def _senders(self, connections: PacketSet, values: _Values) -> int:
         space = self.sets.space
