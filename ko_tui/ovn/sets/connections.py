@@ -195,16 +195,16 @@ class ConnectionSets:
             for arrival in self.evaluate(connections, extent).arrivals
         )
 
-    def accepted(self, connections: PacketSet) -> PacketSet:
+    def accepted(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> PacketSet:
         """Return the connections whose request arrives at a sender with one of its addresses, also after NAT."""
         return self.space.union(
             connections & arrival.packets & arrival.accepted & arrival.alive
-            for arrival in self.evaluate(connections).arrivals
+            for arrival in self.evaluate(connections, extent).arrivals
         )
 
-    def dropped(self, connections: PacketSet) -> PacketSet:
+    def dropped(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> PacketSet:
         """Return the connections whose request is dropped."""
-        endings = self.evaluate(connections).endings.within(connections)
+        endings = self.evaluate(connections, extent).endings.within(connections)
         return endings.where(lambda ending: ending.fate is Fate.DROPPED and not ending.is_reply).packets
 
     def returning(self, connections: PacketSet, extent: Extent = Extent.REPLIES) -> PacketSet:

@@ -31,6 +31,7 @@ from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_
 from ko_tui.backend.paths.reach.network_state import NetworkState
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
+from tests.support.lab import cluster as lab_cluster
 from tests.support.lab import sockets
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import NETNS
@@ -192,7 +193,7 @@ class Changes:
         assert remove is not None
         return (
             self._object("NetworkPolicy", manifest.name, namespace, spec),
-            Change(f"delete {manifest.key}", lambda to: remove(manifest, to)),
+            Change(f"delete {manifest.key}", lambda to: remove(self.session, manifest, to)),
         )
 
     def _subnet(self) -> tuple[Change, Change]:
@@ -422,7 +423,7 @@ def main(words: Sequence[str]) -> int:
     random = Random(seed)
     served = {(each.pod, each.protocol, each.port) for each in LISTENERS}
     more = [Listener(p.key, protocol, port) for p in PODS if p.real for protocol, port in PORTS]  # type: ignore[arg-type]
-    sockets.LISTENERS = (
+    lab_cluster.LISTENERS = (
         *LISTENERS,
         *(each for each in more if (each.pod, each.protocol, each.port) not in served),
     )

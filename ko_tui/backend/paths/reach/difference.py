@@ -76,7 +76,8 @@ class Difference:
             self._to_services = self._space.union(self._service_ports()) & from_pods
             to_senders = self._space.between(Variable.DESTINATION, 0, len(roster.senders) - 1)
             self._question = (to_senders & inside) | self._to_services | (self._sets.to_outside & from_pods)
-            self._question |= self._to_pods_behind_nodes() - inside
+            # These are evaluated separately: their source addresses would enlarge every other set.
+            self._from_outside = self._to_pods_behind_nodes() - inside
 
     def _to_pods_behind_nodes(self) -> PacketSet:
         roster = self._roster
@@ -95,19 +96,24 @@ class Difference:
         with self._space.bounded():
             self._sets.evaluate(self._question)
             self._sets.evaluate(self._to_services, Extent.HAIRPINS)
+            self._sets.evaluate(self._from_outside, Extent.REQUESTS)
             after = StateSets(state, self._roster, self._services, self._family, self._before)
             unaffected = after.evaluation.covered
             affected = self._space.without(self._question - unaffected, *_CHOICES)
             suspects = self._suspects(after, affected)
             self._gateway_addresses |= {rule.external for rule in state.translations}
-            inside = suspects & self._sets.from_inside
-            differences = Differences(
-                [*self._inside(after, inside), *self._outside(after, inside)],
-                list(self._inbound(after, affected - self._sets.from_inside)),
-                list(doubts_about(self._sets, after.sets, affected, suspects)),
-            )
+            changes = [*self._inside(after, suspects), *self._outside(after, suspects)]
+            doubts = list(doubts_about(self._sets, after.sets, affected, suspects, Extent.REPLIES))
+            external = self._for_clients_outside(after)
             self._question = affected if unaffected else suspects
-            return differences
+            self._from_outside = self._space.none
+            return Differences(changes, external.inbound, [*external.doubts, *doubts])
+
+    def _for_clients_outside(self, after: StateSets) -> Differences:
+        affected = self._from_outside - after.sets.evaluate(self._space.none, Extent.REQUESTS).covered
+        old, new = (state.sets.accepted(affected, Extent.REQUESTS) for state in (self._before, after))
+        doubts = doubts_about(self._sets, after.sets, affected, old ^ new, Extent.REQUESTS)
+        return Differences((), list(self._inbound(after, old, new)), list(doubts))
 
     def _suspects(self, after: StateSets, affected: PacketSet) -> PacketSet:
         """Return the connections that end differently for some backend or next hop, or that may."""
@@ -148,7 +154,7 @@ class Difference:
         known: dict[object, list[Change]] = {}
         for number in counted(list(set_bits(numbers)), N_("{done:,} of {count:,} destinations compared")):
             destination = destinations[number]
-            values = {Variable.DESTINATION: number, Variable.OUTSIDE: 0}
+            values = {Variable.DESTINATION: number}
             is_unique = (
                 not destination.lsp or after.shares_address(destination) or space.given(unknown, values)
             )
@@ -162,12 +168,11 @@ class Difference:
             to = self._sets.destination(destination.ips[0])
             yield destination, list(self._changes(after, destination, to, suspects))
 
-    def _inbound(self, after: StateSets, affected: PacketSet) -> Iterator[Inbound]:
+    def _inbound(self, after: StateSets, old: PacketSet, new: PacketSet) -> Iterator[Inbound]:
         space = self._space
-        affected &= space.equal(Variable.SOURCE_PORT, DEFAULT_SOURCE_PORT)
-        old, new = (state.sets.accepted(affected) for state in (self._before, after))
+        suspects = (old ^ new) & space.equal(Variable.SOURCE_PORT, DEFAULT_SOURCE_PORT)
         ports = cache(partial(port_ranges, self._sets, family=self._family))
-        for client, changed in self._prefixes(after, old ^ new, "src"):
+        for client, changed in self._prefixes(after, suspects, "src"):
             lost, gained = (space.project(changed & side, *_TARGET) for side in (old, new))
             numbers = chain.from_iterable(space.ranges(changed, Variable.DESTINATION))
             receivers = merge_masks(
@@ -193,7 +198,7 @@ class Difference:
         for network in sorted(named, key=lambda network: (-network.prefixlen, str(network))):
             within = suspects & self._sets.outside_in([network]) & self._sets.valid
             suspects -= within
-            example = self._sets.example(within)
+            example = self._sets.example(within, extent=Extent.REQUESTS if end == "src" else Extent.REPLIES)
             if example is not None and not self._has_services(network):
                 address = example.source if end == "src" else example.destination
                 yield Endpoint("address", str(network), ips=(address,)), within

@@ -9,6 +9,7 @@ from ko_tui.backend.paths.reach.all_ports import CLIENT_PORTS, EPHEMERAL_PORTS
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol, with_port
 from ko_tui.ovn.sets.connections import Connection, ConnectionSets
+from ko_tui.ovn.sets.evaluation import Extent
 from ko_tui.ovn.sets.space import PacketSet, Space, Variable
 from ko_tui.ovn.sets.stacks import PROTOCOLS
 
@@ -17,13 +18,13 @@ _SOURCE_PORT = N_("Some changes depend on the source port, and may not be listed
 
 
 def doubts_about(
-    before: ConnectionSets, after: ConnectionSets, compared: PacketSet, changed: PacketSet
+    before: ConnectionSets, after: ConnectionSets, compared: PacketSet, changed: PacketSet, extent: Extent
 ) -> Iterator[Finding]:
     """Yield a finding, with one of the ``compared`` connections, for each reason why the effects are not exact."""
     space = after.space
-    old, new = (sets.evaluate(compared).contested for sets in (before, after))
+    old, new = (sets.evaluate(compared, extent).contested for sets in (before, after))
     clients = space.between(Variable.SOURCE_PORT, *CLIENT_PORTS)
-    requests = before.dropped(changed) ^ after.dropped(changed)
+    requests = before.dropped(changed, extent) ^ after.dropped(changed, extent)
     # Every stateless rule for a destination port also matches the replies to that source port.
     likely = space.between(Variable.SOURCE_PORT, *EPHEMERAL_PORTS)
     for key, title, connections in (
@@ -35,7 +36,9 @@ def doubts_about(
         ),
     ):
         connections &= compared & clients & space.union(map(after.on, PROTOCOLS))
-        if connections and (example := after.example(connections - after.returning(connections))):
+        if connections and (
+            example := after.example(connections - after.returning(connections, extent), extent=extent)
+        ):
             yield Finding(Severity.UNKNOWN, key, tr(title, connection=_describe(example)))
 
 
