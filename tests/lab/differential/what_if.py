@@ -371,6 +371,8 @@ class Judge:
     def _predict(self, change: Change) -> NetworkComparison:
         """Do as ``try_change`` does, but keep the last state: it is the next one's to begin with."""
         inventory = self.session.inventory()
+        self.session.database("nb", max_age=0)  # the last change is newer than the cached copies
+        self.session.database("sb", max_age=0)
         with OvnCopy(self.session) as copy:
             if self.state is None:
                 self.state = NetworkState(self.session, inventory, copy.databases())
