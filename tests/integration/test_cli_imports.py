@@ -27,7 +27,7 @@ CLUSTER = {
     "kubernetes",
     "yaml",
     "urllib3",
-    "h11",
+    "websocket",
     "msgspec",
     "ko_tui.backend.access.session",
     "ko_tui.backend.access.objects",
@@ -67,7 +67,7 @@ def imported(directory: Path, *words: str) -> tuple[int, set[str]]:
         (
             ["--demo", "trace", "default/client", "svc/web", "tcp", "80"],
             0,
-            SCREEN | {"kubernetes", "urllib3", "h11"},
+            SCREEN | {"kubernetes", "urllib3", "websocket"},
         ),
         (
             ["explain", "--match", "ip4", "--check"],

@@ -54,7 +54,6 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
         "kubernetes",
         "urllib3",
         "websocket",
-        "h11",
     }
     others = {m for m in loaded if m.startswith("ko_tui.") and not m.startswith("ko_tui.ovn")}
     assert others <= {

@@ -15,7 +15,7 @@ import yaml
 
 from ko_tui.backend.access.kube.client import credentials_for
 from ko_tui.backend.access.kube.credential_plugin import PluginCredentials
-from ko_tui.backend.access.kube.credentials import StaticCredentials, bearer
+from ko_tui.backend.access.kube.credentials import KubeconfigCredentials, bearer
 from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig
 from ko_tui.backend.access.source import NODES, UnauthorizedError
 from ko_tui.errors import KoError
@@ -164,7 +164,7 @@ def test_a_token_file_is_read_again_after_a_minute_and_when_refused(tmp_path: Pa
     path = tmp_path / "token"
     path.write_text("one\n")
     now = [0.0]
-    credentials = StaticCredentials(ConfigEntry({"tokenFile": "token"}, tmp_path), clock=lambda: now[0])
+    credentials = KubeconfigCredentials(ConfigEntry({"tokenFile": "token"}, tmp_path), clock=lambda: now[0])
     first = credentials.identity()
     assert first.authorization == "Bearer one"
     path.write_text("two")
@@ -183,7 +183,7 @@ def test_a_token_file_is_read_again_after_a_minute_and_when_refused(tmp_path: Pa
 
 def test_static_credentials(tmp_path: Path) -> None:
     def identity(**values: str) -> str:
-        return StaticCredentials(ConfigEntry(values, tmp_path)).identity().authorization
+        return KubeconfigCredentials(ConfigEntry(values, tmp_path)).identity().authorization
 
     assert identity(token="abc") == "Bearer abc"
     assert identity(username="u", password="p") == "Basic dTpw"
@@ -194,7 +194,7 @@ def test_static_credentials(tmp_path: Path) -> None:
 
 def test_rotated_certificate_files_are_seen_when_refused(tmp_path: Path) -> None:
     (tmp_path / "crt").write_text("OLD")
-    credentials = StaticCredentials(ConfigEntry({"client-certificate": "crt"}, tmp_path))
+    credentials = KubeconfigCredentials(ConfigEntry({"client-certificate": "crt"}, tmp_path))
     old = credentials.identity()
     assert not credentials.renew(old)
     (tmp_path / "crt").write_text("NEW")
@@ -268,9 +268,7 @@ def test_a_token_that_no_header_can_carry(token: str) -> None:
 
 
 @pytest.mark.parametrize("login", ["certificate", "token", "tokenFile", "exec"])
-def test_only_an_auth_provider_needs_the_kubernetes_package(
-    lab: ApiOnlyLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, login: str
-) -> None:
+def test_each_way_to_log_in(lab: ApiOnlyLab, tmp_path: Path, login: str) -> None:
     """``tokenFile`` is the login of a pod's service account too."""
     token = "admin-token-of-the-lab"
     (tmp_path / "token").write_text(token)
@@ -282,6 +280,5 @@ def test_only_an_auth_provider_needs_the_kubernetes_package(
         "tokenFile": {"tokenFile": str(tmp_path / "token")},
         "exec": {"exec": plugin},
     }
-    monkeypatch.setitem(sys.modules, "kubernetes", None)  # importing it fails
     with opened(lab, "x", kubeconfig=changed_config(lab, login, logins[login])) as source:
         assert source.list(NODES).items

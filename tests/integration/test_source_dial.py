@@ -10,73 +10,78 @@ import threading
 import pytest
 
 from ko_tui.backend.access.kube.cancel import Abort
-from ko_tui.backend.access.kube.connect import Dialer
 from ko_tui.backend.access.kube.limiter import ConcurrencyLimiter
 from ko_tui.backend.access.kube.proxy import Proxy, bypasses_proxy, proxy_for
-from ko_tui.backend.access.source import ApiUnavailableError, Cancel
-from tests.support.proxies import exactly, http_proxy, server, socks_proxy
+from ko_tui.backend.access.source import NODES, ApiUnavailableError, Cancel, RequestCancelledError
+from tests.integration.source_lab import changed_config, lab, module_lab, opened
+from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.places import until
+from tests.support.proxies import http_proxy, server, socks_proxy
+
+__all__ = ["lab", "module_lab"]
 
 
-def echo(connection: socket.socket) -> None:
-    with connection:
-        while data := connection.recv(1000):
-            connection.sendall(data)
+def list_nodes(
+    lab: ApiOnlyLab, proxy: str = "", url: str = "", timeout: float = 30, cancel: Cancel | None = None
+) -> bool:
+    """Return whether the API server at ``url``, by default the lab's, lists any nodes."""
+    cluster = {"server": url or lab.url, "proxy-url": proxy, "tls-server-name": "kubernetes.default"}
+    config = changed_config(lab, "dial", {"token": "admin-token-of-the-lab"}, **cluster)
+    with opened(lab, "x", kubeconfig=config) as source:
+        source._client.connect_timeout = timeout
+        return bool(source.list(NODES, cancel=cancel).items)
 
 
-def talks(dialler: Dialer) -> bool:
-    with dialler.dial(5) as connection:
-        connection.sendall(b"hello")
-        return exactly(connection, 5) == b"hello"
+def test_straight_and_through_each_kind_of_proxy(lab: ApiOnlyLab) -> None:
+    requests: list[str] = []
+    targets: list[object] = []
+    with server(http_proxy(requests)) as http, server(socks_proxy(targets)) as socks:
+        assert list_nodes(lab)
+        assert list_nodes(lab, f"http://me:secret@127.0.0.1:{http}")
+        assert list_nodes(lab, f"socks5://127.0.0.1:{socks}")
+        assert list_nodes(lab, f"socks5h://127.0.0.1:{socks}", lab.url.replace("127.0.0.1", "localhost"))
+    assert requests[0].startswith(f"CONNECT {lab.url.removeprefix('https://')} HTTP/1.")
+    assert "Proxy-Authorization: Basic bWU6c2VjcmV0" in requests[0]
+    assert "admin-token" not in requests[0]
+    assert targets == [(1, "127.0.0.1"), (3, "localhost")]
 
 
-def test_straight_and_through_each_kind_of_proxy() -> None:
-    said: list[str] = []
-    asked: list[object] = []
-    with server(echo) as port, server(http_proxy(said)) as http, server(socks_proxy(asked)) as socks:
-        assert talks(Dialer("127.0.0.1", port))
-        assert talks(Dialer("127.0.0.1", port, Proxy("http", "127.0.0.1", http, "me", "secret")))
-        assert talks(Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)))
-        assert talks(Dialer("localhost", port, Proxy("socks5h", "127.0.0.1", socks)))
-    assert f"CONNECT 127.0.0.1:{port} HTTP/1.1" in said[0]
-    assert "Proxy-Authorization: Basic bWU6c2VjcmV0" in said[0]
-    assert asked == [(1, "127.0.0.1"), (3, "localhost")]
+def test_socks_with_a_password(lab: ApiOnlyLab) -> None:
+    logins: list[object] = []
+    with server(socks_proxy(logins, user="me")) as socks:
+        assert list_nodes(lab, f"socks5://me:secret@127.0.0.1:{socks}")
+        with pytest.raises(ApiUnavailableError, match="authentication failed"):
+            list_nodes(lab, f"socks5://you:wrong@127.0.0.1:{socks}")
+        with pytest.raises(ApiUnavailableError, match="authentication methods were rejected"):
+            list_nodes(lab, f"socks5://127.0.0.1:{socks}")
+    assert logins[0] == (b"me", b"secret")
 
 
-def test_socks_with_a_password() -> None:
-    asked: list[object] = []
-    with server(echo) as port, server(socks_proxy(asked, user="me")) as socks:
-        assert talks(Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "me", "secret")))
-        with pytest.raises(ConnectionError, match="does not accept this user"):
-            Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "you", "x")).dial(5)
-        with pytest.raises(ConnectionError, match="no usable authentication method"):
-            Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)).dial(5)
-    assert asked[0] == (b"me", b"secret")
-
-
-def test_a_proxy_that_refuses_says_why() -> None:
+def test_the_reason_of_a_refusing_proxy_is_shown(lab: ApiOnlyLab) -> None:
     refusing = http_proxy([], "HTTP/1.1 407 Proxy Authentication Required\r\n\r\n")
-    with server(refusing) as http, pytest.raises(ConnectionError, match="407 Proxy Authentication"):
-        Dialer("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(5)
+    with server(refusing) as http, pytest.raises(ApiUnavailableError, match="407 Proxy Authentication"):
+        list_nodes(lab, f"http://127.0.0.1:{http}")
+    with server(socks_proxy([], code=2)) as socks, pytest.raises(ApiUnavailableError, match="not allowed"):
+        list_nodes(lab, f"socks5://127.0.0.1:{socks}")
+
+
+def test_a_silent_proxy_times_out(lab: ApiOnlyLab) -> None:
     with (
-        server(socks_proxy([], code=2)) as socks,
-        pytest.raises(ConnectionError, match="not allowed by its rules"),
+        socket.create_server(("127.0.0.1", 0)) as silent,
+        pytest.raises(ApiUnavailableError, match="in time") as caught,
     ):
-        Dialer("127.0.0.1", 1, Proxy("socks5", "127.0.0.1", socks)).dial(5)
+        list_nodes(lab, f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=0.2)
+    assert "proxy-url" in caught.value.next_step
 
 
-def test_a_silent_proxy_does_not_hold_us() -> None:
-    with server(lambda c: threading.Event().wait(60) and None) as http, pytest.raises(TimeoutError):
-        Dialer("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(0.2)
-
-
-def test_nobody_listens() -> None:
+def test_a_closed_port(lab: ApiOnlyLab) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
-    with pytest.raises(ConnectionRefusedError):
-        Dialer("127.0.0.1", port).dial(2)
+    with pytest.raises(ApiUnavailableError, match="Connection refused"):
+        list_nodes(lab, url=f"https://127.0.0.1:{port}")
 
 
-def test_an_abort_ends_a_connection_attempt() -> None:
+def test_cancel_ends_a_connection_attempt(lab: ApiOnlyLab) -> None:
     # A listener whose queue is full leaves further attempts unanswered.
     with contextlib.ExitStack() as stack:
         full = stack.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0))
@@ -84,12 +89,15 @@ def test_an_abort_ends_a_connection_attempt() -> None:
             waiting = stack.enter_context(socket.socket())
             waiting.setblocking(False)
             waiting.connect_ex(full.getsockname())
-        abort = stack.enter_context(Abort())
-        timer = threading.Timer(0.1, abort.trigger)
-        timer.start()
-        with pytest.raises(ConnectionAbortedError):
-            Dialer(*full.getsockname()).dial(30, abort)
-        timer.join()
+        cancel = Cancel()
+
+        def is_connecting() -> bool:
+            return any(thread.name == "ko-connect" for thread in threading.enumerate())
+
+        threading.Thread(target=lambda: (until(is_connecting, "the attempt"), cancel.cancel())).start()
+        with pytest.raises(RequestCancelledError):
+            list_nodes(lab, url=f"https://127.0.0.1:{full.getsockname()[1]}", cancel=cancel)
+        assert is_connecting()  # so the call did not wait for its end
 
 
 @pytest.mark.parametrize(
@@ -135,10 +143,9 @@ def test_an_abort_follows_its_cancel_and_shuts_the_socket() -> None:
         abort.attach(ours)
         cancel.cancel()
         assert abort.triggered and abort.wait(0)
-        assert theirs.recv(1) == b"" and abort.wake.recv(1) == b"x"
-    later = Abort(cancel)
-    assert later.triggered
-    later.close()
+        assert theirs.recv(1) == b""
+    with Abort(cancel) as later:
+        assert later.triggered
     later.trigger()  # after its end: nothing to do, nothing to break
 
 

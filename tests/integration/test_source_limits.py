@@ -248,8 +248,39 @@ def test_a_path_and_a_name_that_no_request_can_hold_as_they_are(lab: ApiOnlyLab)
         reply(b'{"kind":"PodList","metadata":{},"items":[]}')(request)
 
     with served(lab, respond) as source:
-        server = f"{source._client.scheme}://{source._client.host}:{source._client.port}/clusters/é a%2Fb:1/"
+        server = f"{source._client.origin}/clusters/é a%2Fb:1/"
         config = changed_config(lab, "path", {"token": "t", "as": " a b "}, server=server)
         with opened(lab, "x", kubeconfig=config) as other:
             assert other.list(PODS).items == []
     assert seen == [("/clusters/%C3%A9%20a%2Fb:1/api/v1/pods", "a b")]
+
+
+@pytest.mark.parametrize(
+    "call", [CALLS["list"], lambda source: source.exec(PodRef("default", "client"), ["true"])]
+)
+def test_a_redirect_is_not_followed(lab: ApiOnlyLab, call: Callable[[LiveSource], Any]) -> None:
+    paths = []
+
+    def respond(request: BaseHTTPRequestHandler) -> None:
+        paths.append(request.path)
+        reply(b"", 307, Location="/elsewhere")(request)
+
+    with served(lab, respond) as source, pytest.raises(KoError):
+        call(source)
+    assert len(paths) == 1
+
+
+def test_a_proxy_forwards_plain_http(lab: ApiOnlyLab) -> None:
+    paths = []
+
+    def respond(request: BaseHTTPRequestHandler) -> None:
+        paths.append(request.path)
+        reply(b'{"kind":"PodList","metadata":{},"items":[]}')(request)
+
+    with served(lab, respond) as proxy:
+        config = changed_config(
+            lab, "plain", {}, server="http://127.0.0.2:9", **{"proxy-url": proxy._client.origin}
+        )
+        with opened(lab, "x", kubeconfig=config) as source:
+            source.list(PODS)
+    assert paths == ["http://127.0.0.2:9/api/v1/pods?limit=500"]

@@ -18,7 +18,6 @@ import pytest
 
 from ko_tui.backend.access.kube.api_errors import BadRequestError, ConflictError, status_error
 from ko_tui.backend.access.kube.client import LiveSource
-from ko_tui.backend.access.kube.connect import relay_through
 from ko_tui.backend.access.kube.http import body_chunks
 from ko_tui.backend.access.kube.kubeconfig import Impersonation
 from ko_tui.backend.access.objects import KubeObject
@@ -45,6 +44,7 @@ from tests.support.lab.api.identity import MASTERS, User
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
 from tests.support.large_lists import many
+from tests.support.proxies import relay_through
 
 __all__ = ["lab", "many", "module_lab", "source"]
 
@@ -161,7 +161,7 @@ def test_large_responses_are_compressed_and_chunked(many: ApiOnlyLab) -> None:
     with opened(many) as source:
         response = source._client.open(
             "GET", "/api/v1/pods", {"limit": "2000"}, abort=source._client.new_abort()
-        )
+        ).response
         assert (
             response.headers["Content-Encoding"] == "gzip"
             and response.headers["Transfer-Encoding"] == "chunked"
@@ -287,7 +287,7 @@ def test_something_else_answers(lab: ApiOnlyLab) -> None:
 
 def test_a_kept_connection_that_has_died_is_replaced(lab: ApiOnlyLab, source: LiveSource) -> None:
     source.get(PODS, "default", "client")
-    source._client._idle[-1].sock.shutdown(2)
+    source._client._pool.pool.queue[-1].sock.shutdown(2)
     assert source.get(PODS, "default", "client").name == "client"
 
 
@@ -463,7 +463,6 @@ def test_through_a_proxy_that_speaks_tls(
     inner = http_proxy(said)
 
     def handle(connection: socket.socket) -> None:
-        # The proxy's own plain end: the same relay, seen from the other side.
         with contextlib.suppress(ssl.SSLError):
             inner(relay_through(context.wrap_socket(connection, server_side=True)))
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import ipaddress
+import selectors
 import socket
+import ssl
 import struct
 import threading
 from collections.abc import Callable, Iterator
@@ -96,3 +98,41 @@ def socks_proxy(seen: list[object], *, user: str = "", code: int = 0) -> Handler
         connection.close()
 
     return handle
+
+
+def relay_through(secure: ssl.SSLSocket) -> socket.socket:
+    """Return a plain socket whose bytes a thread relays through ``secure``. That thread closes ``secure``.
+
+    An HTTPS proxy carries TLS to the server inside its own TLS, and ``ssl`` can only wrap a plain socket.
+    """
+    callers_socket, relay_socket = socket.socketpair()
+    threading.Thread(target=_relay, args=(secure, relay_socket), name="tls-relay", daemon=True).start()
+    return callers_socket
+
+
+def _relay(secure: ssl.SSLSocket, plain: socket.socket) -> None:
+    secure.setblocking(False)
+    plain.setblocking(False)
+    directions = ((secure, plain), (plain, secure))
+    unsent = {secure: b"", plain: b""}  # read from the other socket and not yet written to this one
+    with secure, plain, contextlib.suppress(OSError):
+        while True:
+            made_progress = False
+            for source, target in directions:
+                with contextlib.suppress(ssl.SSLWantReadError, ssl.SSLWantWriteError, BlockingIOError):
+                    # Read more only after the target has accepted the previous bytes.
+                    unsent[target] = unsent[target] or source.recv(64 * 1024)
+                    if not unsent[target]:
+                        return
+                    unsent[target] = unsent[target][target.send(unsent[target]) :]
+                    made_progress = True
+            if made_progress:
+                continue
+            with selectors.DefaultSelector() as selector:
+                # Select only events that can be handled: any other would end each wait at once.
+                for source, target in directions:
+                    events = 0 if unsent[target] else selectors.EVENT_READ
+                    events |= selectors.EVENT_WRITE if unsent[source] else 0
+                    if events:
+                        selector.register(source, events)
+                selector.select()

@@ -55,7 +55,7 @@ def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Pat
     late = (
         "kubernetes",
         "urllib3",
-        "h11",
+        "websocket",
         "msgspec",
         "ko_tui.backend.access.session",
         "ko_tui.backend.access.source",

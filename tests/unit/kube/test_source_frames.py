@@ -8,10 +8,10 @@ import json
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from websocket import ABNF, WebSocketException
 
-from ko_tui.backend.access.kube import websocket
 from ko_tui.backend.access.kube.exec_errors import exit_code, handshake_error
-from ko_tui.backend.access.kube.websocket import BadFrameError, FrameEvent, FrameReader
+from ko_tui.backend.access.kube.websocket import MESSAGE_LIMIT, BufferedWebSocket
 from ko_tui.backend.access.source import (
     ContainerNotFoundError,
     ExecError,
@@ -47,34 +47,36 @@ def test_channels_are_whole_however_frames_and_reads_are_cut(
         places = sorted({0, *(min(c, len(whole)) for c in cuts), len(whole)})
         parts = [whole[a:b] for a, b in itertools.pairwise(places)]
         for index, part in enumerate(parts):
-            opcode = websocket.BINARY if index == 0 else websocket.CONTINUATION
+            opcode = ABNF.OPCODE_BINARY if index == 0 else ABNF.OPCODE_CONT
             wire += server_frame(opcode, part, final=index == len(parts) - 1)
             if pings:  # control frames may stand between the fragments of a message
-                wire += server_frame(websocket.PING, b"p")
+                wire += server_frame(ABNF.OPCODE_PING, b"p")
         expected[channel] = expected.get(channel, b"") + payload
-    reader, got, at = FrameReader(), {}, 0
+    reader, got, at = BufferedWebSocket(), {}, 0
     for size in itertools.cycle(reads):
         if at >= len(wire):
             break
-        for piece in reader.feed(bytes(wire[at : at + size])):
-            if piece.kind == "data":
-                got[piece.channel] = got.get(piece.channel, b"") + piece.payload
+        for opcode, message in reader.feed(bytes(wire[at : at + size])):
+            if opcode == ABNF.OPCODE_BINARY:
+                got[message[0]] = got.get(message[0], b"") + message[1:]
         at += size
-    assert got == {c: p for c, p in expected.items() if p}
+    assert got == expected
 
 
 def test_control_frames_and_empty_messages() -> None:
     wire = b"".join(
         [
-            server_frame(websocket.BINARY, b"\x01"),  # a real server's empty first frame
-            server_frame(websocket.BINARY, b""),
-            server_frame(websocket.PONG, b"x"),
-            server_frame(websocket.CLOSE, b"\x03\xe8"),
+            server_frame(ABNF.OPCODE_BINARY, b"\x01"),  # a real server's empty first frame
+            server_frame(ABNF.OPCODE_BINARY, b""),
+            server_frame(ABNF.OPCODE_PONG, b"x"),
+            server_frame(ABNF.OPCODE_CLOSE, b"\x03\xe8"),
         ]
     )
-    assert list(FrameReader().feed(wire)) == [
-        FrameEvent("pong", -1, b"x"),
-        FrameEvent("close", -1, b"\x03\xe8"),
+    assert list(BufferedWebSocket().feed(wire)) == [
+        (ABNF.OPCODE_BINARY, b"\x01"),
+        (ABNF.OPCODE_BINARY, b""),
+        (ABNF.OPCODE_PONG, b"x"),
+        (ABNF.OPCODE_CLOSE, b"\x03\xe8"),
     ]
 
 
@@ -85,14 +87,19 @@ def test_control_frames_and_empty_messages() -> None:
         b"\xc2\x01a",  # reserved bit
         b"\x80\x01a",  # continues nothing
         b"\x02\x01a\x82\x01a",  # a new message inside a message
-        b"\x89\x7e\x00\x80",  # a long ping
+        b"\x89\x7e\x00\x80" + b"p" * 128,  # a long ping
         b"\x09\x00",  # a ping in pieces
         b"\x83\x01a",  # an unknown type
     ],
 )
 def test_a_peer_that_does_not_speak_the_protocol(wire: bytes) -> None:
-    with pytest.raises(BadFrameError):
-        list(FrameReader().feed(wire))
+    with pytest.raises(WebSocketException):
+        list(BufferedWebSocket().feed(wire))
+
+
+def test_the_size_of_a_message_is_limited() -> None:
+    with pytest.raises(WebSocketException, match="larger than"):
+        list(BufferedWebSocket().feed(server_frame(ABNF.OPCODE_BINARY, bytes(MESSAGE_LIMIT))))
 
 
 def status(**fields: object) -> bytes:

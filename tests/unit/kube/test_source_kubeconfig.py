@@ -56,6 +56,16 @@ def test_several_files_merge_and_the_first_to_name_something_wins(tmp_path: Path
     ]
 
 
+def test_the_official_client_selects_another_context_than_kubectl(tmp_path: Path) -> None:
+    """kubernetes 37.0.2 takes the last file's current-context. When that changes, it can merge the files for us."""
+    from kubernetes.config import list_kube_config_contexts
+
+    files = ":".join(str(write(tmp_path / name, config(name))) for name in ("staging", "production"))
+    _, current = list_kube_config_contexts(files)
+    assert current["name"] == "production"
+    assert load_kubeconfig(None, {"KUBECONFIG": files}).current == "staging"
+
+
 def test_relative_paths_belong_to_the_file_that_holds_them(tmp_path: Path) -> None:
     content = config("a", **{"client-certificate": "crt.pem", "tokenFile": "token"})
     content["clusters"][0]["cluster"]["certificate-authority"] = "pki/ca.pem"

@@ -8,11 +8,13 @@ from __future__ import annotations
 import re
 import ssl
 import time
+from http.client import HTTPException, IncompleteRead, RemoteDisconnected
 from typing import Any
 
 import msgspec
+from urllib3.exceptions import ConnectTimeoutError
 
-from ko_tui.backend.access.kube.http import NotConnectedError
+from ko_tui.backend.access.kube.http import NotConnectedError, root_cause
 from ko_tui.backend.access.kube.proxy import Proxy
 from ko_tui.backend.access.source import ApiUnavailableError, ForbiddenError, NotFoundError, UnauthorizedError
 from ko_tui.errors import ClusterError, KoError, hide_secrets
@@ -27,6 +29,7 @@ JSON_ERRORS = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 _ADMISSION = regex(r"\bdenied (?:the )?request|violates PodSecurity")
 # The cost of checking a command grows with its length (Kubernetes, "Resource constraints" of CEL).
 _COST_EXCEEDED = regex(r"ValidatingAdmissionPolicy '([^']*)'.*\bcost (?:limit|budget)", re.DOTALL)
+_TLS_CLOSED = (ssl.SSLEOFError, ssl.SSLZeroReturnError)
 _HTML_TITLE = regex(r"<title>(.*?)</title>", re.IGNORECASE | re.DOTALL)
 _HTML_TAG = regex(r"<[^>]*>")
 
@@ -165,18 +168,23 @@ def connection_error(error: Exception, server: str, proxy: Proxy | None) -> ApiU
         next_step = tr(
             "Check proxy-url in the kubeconfig, or HTTPS_PROXY; NO_PROXY lists the hosts that bypass the proxy."
         )
-    if is_tls_closed(error):
+    cause = root_cause(error)
+    if isinstance(cause, _TLS_CLOSED):
         problem = tr("{server} closed the connection during the TLS handshake.", server=server)
-    elif isinstance(error, ssl.SSLError):
-        return _certificate_error(error, server)
-    elif isinstance(error, TimeoutError):
-        return _timeout_error(server)
-    elif not isinstance(error, NotConnectedError):
-        problem = tr("The connection to {server} failed: {error}.", server=server, error=_strerror(error))
-    elif isinstance(error.__cause__, TimeoutError):
+    elif isinstance(cause, ssl.SSLError):
+        return _certificate_error(cause, server)
+    elif isinstance(cause, TimeoutError):
+        if not isinstance(error, NotConnectedError) or not (
+            proxy or isinstance(error.__cause__, ConnectTimeoutError)
+        ):
+            return _timeout_error(server)
         problem = tr("{server} did not respond in time.", server=server)
+    elif isinstance(error, NotConnectedError):
+        problem = tr("{server}: {cause}.", server=server, cause=describe_failure(cause))
     else:
-        problem = tr("{server}: {cause}.", server=server, cause=_strerror(error.__cause__ or error))
+        problem = tr(
+            "The connection to {server} failed: {error}.", server=server, error=describe_failure(cause)
+        )
     return ApiUnavailableError(problem, next_step)
 
 
@@ -207,12 +215,19 @@ def _certificate_error(error: ssl.SSLError, server: str) -> ApiUnavailableError:
     )
 
 
-def is_tls_closed(error: BaseException) -> bool:
-    """Return whether the server closed the connection during the TLS handshake, as a starting or busy one does."""
-    return isinstance(error, (ssl.SSLEOFError, ssl.SSLZeroReturnError))
+def is_hang_up(error: BaseException) -> bool:
+    """Return whether the server closed a connection that it had accepted, as a starting or busy one does."""
+    return isinstance(root_cause(error), (ConnectionResetError, BrokenPipeError, *_TLS_CLOSED))
 
 
-def _strerror(error: BaseException) -> str:
+def describe_failure(error: BaseException) -> str:
+    """Return the reason for an error of a socket or of ``http.client``, as part of a sentence."""
+    if isinstance(error, RemoteDisconnected):
+        return tr("the server closed the connection without a response")
+    if isinstance(error, IncompleteRead):
+        return tr("the response ended early")
+    if isinstance(error, HTTPException):
+        return tr("the response is not valid HTTP")
     if isinstance(error, OSError) and error.strerror:
         return str(error.strerror)
     return str(error)

@@ -1,7 +1,7 @@
 """Cancel network requests from another thread. Each call in progress has one :class:`Abort`.
 
-An abort is triggered by the caller's :class:`Cancel`, or by closing the client. It only shuts the raw socket down and
-makes :attr:`Abort.wake` readable, so the thread that owns the socket remains its only user.
+An abort is triggered by the caller's :class:`Cancel`, or by closing the client. It only shuts the raw socket down, so
+the thread that owns the socket remains its only user.
 """
 
 from __future__ import annotations
@@ -9,26 +9,25 @@ from __future__ import annotations
 import socket
 import threading
 import weakref
+from collections.abc import Callable
+from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import suppress
+from contextvars import copy_context
 from typing import ClassVar
 
 from ko_tui.backend.access.source import Cancel
 
 
 class Abort:
-    """Ends one call from another thread. Use it as a context manager, which closes its sockets."""
+    """Ends one call from another thread. Use it as a context manager, which detaches its socket."""
 
     default_cancel: ClassVar[Cancel | None] = None
     """Ends the calls that have no Cancel of their own. The command line sets it."""
 
     def __init__(self, cancel: Cancel | None = None) -> None:
         self._lock = threading.Lock()
-        self._event = threading.Event()
+        self._triggered: Future[None] = Future()
         self._socket: socket.socket | None = None
-        self._closed = False
-        self.wake, self._waker = socket.socketpair()
-        self.wake.setblocking(False)
-        self._waker.setblocking(False)
         if (cancel := cancel or Abort.default_cancel) is not None:
             self._trigger_on(cancel)
 
@@ -45,41 +44,52 @@ class Abort:
     def trigger(self) -> None:
         """End the call: wake every wait and shut the attached socket down. Safe to call from any thread."""
         with self._lock:
-            self._event.set()
-            if self._closed:
-                return
-            with suppress(OSError):
-                self._waker.send(b"x")
+            if not self.triggered:
+                self._triggered.set_result(None)
             if self._socket is not None:
                 _shut_down(self._socket)
 
     @property
     def triggered(self) -> bool:
-        return self._event.is_set()
+        return self._triggered.done()
 
     def wait(self, seconds: float) -> bool:
         """Wait at most ``seconds``. Return True if the call was aborted."""
-        return self._event.wait(seconds)
+        wait([self._triggered], seconds)
+        return self.triggered
+
+    def run(self, step: Callable[[], None], clean_up: Callable[[], None]) -> None:
+        """Wait for a step that cannot be interrupted, such as resolving a name.
+
+        If the call is aborted first, raise ConnectionAbortedError, and call ``clean_up`` when the step has ended.
+        """
+        outcome: Future[None] = Future()
+
+        def run_step() -> None:
+            try:
+                outcome.set_result(step())
+            except Exception as error:
+                outcome.set_exception(error)
+
+        threading.Thread(target=copy_context().run, args=(run_step,), name="ko-connect", daemon=True).start()
+        wait([outcome, self._triggered], return_when=FIRST_COMPLETED)
+        if self.triggered:
+            outcome.add_done_callback(lambda _: clean_up())
+            raise ConnectionAbortedError
+        outcome.result()
 
     def attach(self, sock: socket.socket | None) -> None:
         """Set the socket that a trigger shuts down. Shut it down at once if the call was already aborted."""
         with self._lock:
             self._socket = sock
-            if sock is not None and self._event.is_set():
+            if sock is not None and self.triggered:
                 _shut_down(sock)
-
-    def close(self) -> None:
-        with self._lock:
-            self._closed = True
-            self._socket = None
-            self.wake.close()
-            self._waker.close()
 
     def __enter__(self) -> Abort:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
+        self.attach(None)
 
 
 def _shut_down(sock: socket.socket) -> None:

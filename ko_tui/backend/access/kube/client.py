@@ -13,7 +13,7 @@ from typing import Unpack
 
 from ko_tui.backend.access.kube.api_client import ApiClient
 from ko_tui.backend.access.kube.credential_plugin import PluginCredentials
-from ko_tui.backend.access.kube.credentials import Credentials, ProviderCredentials, StaticCredentials
+from ko_tui.backend.access.kube.credentials import Credentials, KubeconfigCredentials
 from ko_tui.backend.access.kube.decoding import read_object
 from ko_tui.backend.access.kube.exec import run_exec
 from ko_tui.backend.access.kube.exec_errors import start_timeout
@@ -84,9 +84,7 @@ def credentials_for(
         register_secrets(*(str(value) for name, value in settings.items() if re.search("token|secret", name)))
     if user.values.get("exec"):
         return PluginCredentials(config)
-    if provider and not user.text("token") and not user.text("tokenFile"):
-        return ProviderCredentials(config)
-    return StaticCredentials(user, reload_user)
+    return KubeconfigCredentials(user, reload_user)
 
 
 class LiveSource:

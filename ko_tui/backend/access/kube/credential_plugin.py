@@ -205,7 +205,8 @@ def _cluster_info(config: ContextConfig) -> dict[str, Any]:
 
 def _read_limited(pipe: IO[bytes], process: subprocess.Popen[bytes]) -> bytes:
     """Return up to OUTPUT_LIMIT + 1 bytes of a pipe. Kill the process if it printed more than the limit."""
-    output = pipe.read(OUTPUT_LIMIT + 1)
+    with pipe:
+        output = pipe.read(OUTPUT_LIMIT + 1)
     if len(output) > OUTPUT_LIMIT:
         _kill(process)
     return output

@@ -9,16 +9,19 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 from msgspec import Struct, field
 
-from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig, KubeconfigError
+from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, KubeconfigError
 from ko_tui.backend.access.source import UnauthorizedError
-from ko_tui.errors import reason_of, register_secrets
+from ko_tui.errors import register_secrets
 from ko_tui.i18n import tr
 
-TOKEN_FILE_AGE_S = 60.0
+TOKEN_AGE_S = 60.0
+# The settings of each way to log in, in the order of precedence. The official client has the opposite one for tokens.
+_LOGINS = (("tokenFile",), ("token",), ("auth-provider",), ("username", "password"))
 
 
 class Identity(Struct, frozen=True):
@@ -30,7 +33,7 @@ class Identity(Struct, frozen=True):
 
     def __post_init__(self) -> None:
         scheme, _, secret = self.authorization.partition(" ")
-        password = base64.b64decode(secret).decode().partition(":")[2] if scheme == "Basic" else ""
+        password = base64.b64decode(secret).decode("latin-1").partition(":")[2] if scheme == "Basic" else ""
         key_lines = [
             line for line in self.key.decode("ascii", "replace").splitlines() if not line.startswith("-")
         ]
@@ -76,10 +79,10 @@ class Credentials(Struct, eq=False, kw_only=True):
         raise NotImplementedError
 
 
-class StaticCredentials(Credentials, eq=False):
-    """A token, a token file, a user with a password, a client certificate, or none of these.
+class KubeconfigCredentials(Credentials, eq=False):
+    """A token, a token file, a user with a password, an auth provider, a client certificate, or none of these.
 
-    A token file is rotated, so it is read again every minute. ``_reload_user`` reads the user from the kubeconfig
+    Tokens are rotated, so they are read again every minute. ``_reload_user`` reads the user from the kubeconfig
     again, because a new login writes a new token there.
     """
 
@@ -93,65 +96,47 @@ class StaticCredentials(Credentials, eq=False):
         return super().renew(refused)
 
     def _obtain(self) -> tuple[Identity, float]:
-        token = self._user.text("token")
-        expiry = math.inf
-        if path := self._user.path("tokenFile"):
-            expiry = self.clock() + TOKEN_FILE_AGE_S
-            try:
-                token = path.read_text(encoding="utf-8")
-            except (OSError, UnicodeDecodeError) as error:
-                raise UnauthorizedError(
-                    tr("The token file {path} cannot be read: {error}.", path=path, error=reason_of(error))
-                ) from None
-        authorization = bearer(token)
-        if not authorization and self._user.text("username"):
-            login = f"{self._user.text('username')}:{self._user.text('password')}"
-            authorization = "Basic " + base64.b64encode(login.encode()).decode()
         certificate = self._user.content("client-certificate")
         key = self._user.content("client-key")
-        return Identity(authorization, certificate, key), expiry
+        return Identity(_authorization(self._user), certificate, key), self.clock() + TOKEN_AGE_S
 
 
-class ProviderCredentials(Credentials, eq=False):
-    """The deprecated ``auth-provider``, such as oidc. The official client obtains and renews its tokens."""
+def _authorization(user: ConfigEntry) -> str:
+    """Return the Authorization header of a user; "" if it has none. Raises UnauthorizedError."""
+    keys = next((keys for keys in _LOGINS if user.values.get(keys[0])), None)
+    if keys is None:
+        return ""
+    login: dict[str, Any] = {key: user.text(key) for key in keys}
+    try:
+        if "auth-provider" in login:
+            login["auth-provider"] = _with_authority(user.values["auth-provider"])
+        header = _load_header(login, user.base)
+    except Exception as error:  # the client passes on any error of a provider's library
+        raise UnauthorizedError(
+            tr("The {setting} of this context cannot be read: {error}.", setting=keys[0], error=error)
+        ) from None
+    if not header and "auth-provider" in login:
+        raise UnauthorizedError(
+            tr("The auth-provider {name!r} returned no token.", name=login["auth-provider"].get("name")),
+            tr("Kubernetes has removed these providers. Use a credential plugin (exec) instead."),
+        )
+    return header if "username" in login else bearer(header.removeprefix("Bearer "))
 
-    _config: ContextConfig
 
-    def _obtain(self) -> tuple[Identity, float]:
-        config = self._config
-        provider = _with_authority(config.user.values["auth-provider"])
-        kubeconfig = {
-            "current-context": config.context,
-            "contexts": [{"name": config.context, "context": {"cluster": "cluster", "user": "user"}}],
-            "clusters": [{"name": "cluster", "cluster": {"server": config.server}}],
-            "users": [{"name": "user", "user": {**config.user.values, "auth-provider": provider}}],
-        }
-        try:
-            # The official client is slow to import, and no other kind of user needs it.
-            from kubernetes.client.configuration import Configuration
-            from kubernetes.config.kube_config import KubeConfigLoader
+def _load_header(login: Mapping[str, Any], base: Path) -> str:
+    """Return the header from ``kubernetes.config``. It gets no certificates, which it would write to disk."""
+    from kubernetes.client.configuration import Configuration  # slow to import
+    from kubernetes.config.kube_config import KubeConfigLoader
 
-            loader: Any = KubeConfigLoader(kubeconfig, config_base_path=str(config.user.base))  # type: ignore[no-untyped-call]
-            loader.load_and_set(Configuration())
-        except Exception as error:  # the client passes on any error of the provider's library
-            raise UnauthorizedError(
-                tr(
-                    "The auth-provider of user {user_name!r} failed: {error}.",
-                    user_name=config.user_name,
-                    error=error,
-                )
-            ) from None
-        token = str(getattr(loader, "token", "") or "").removeprefix("Bearer ")
-        if not token:
-            raise UnauthorizedError(
-                tr(
-                    "The auth-provider {name!r} of user {user_name!r} returned no token.",
-                    name=provider.get("name"),
-                    user_name=config.user_name,
-                ),
-                tr("Kubernetes has removed these providers. Use a credential plugin (exec) instead."),
-            )
-        return Identity(bearer(token)), self.clock() + TOKEN_FILE_AGE_S
+    kubeconfig = {
+        "contexts": [{"name": "context", "context": {"cluster": "cluster", "user": "user"}}],
+        "clusters": [{"name": "cluster", "cluster": {}}],
+        "users": [{"name": "user", "user": login}],
+    }
+    configuration = Configuration()
+    loader: Any = KubeConfigLoader(kubeconfig, "context", config_base_path=str(base))  # type: ignore[no-untyped-call]
+    loader.load_and_set(configuration)
+    return str(configuration.api_key.get("BearerToken", ""))
 
 
 def _with_authority(provider: Mapping[str, Any]) -> dict[str, Any]:

@@ -1,7 +1,7 @@
 """The stream of a command in a pod, after the WebSocket handshake.
 
-One thread owns the socket and never blocks on it. So a single loop can handle input of any size, output, pings, the
-deadline and cancellation.
+One loop handles input, output, pings, the deadline and cancellation. It replaces the official client's ``stream()``,
+which takes quadratic time, drops impersonation, and returns truncated output as a success.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from msgspec import Struct
+from websocket import ABNF, WebSocketException
 
-from ko_tui.backend.access.kube import websocket
-from ko_tui.backend.access.kube.cancel import Abort
 from ko_tui.backend.access.kube.exec_errors import exit_code
-from ko_tui.backend.access.kube.http import CHUNK, HttpConnection
+from ko_tui.backend.access.kube.http import CHUNK, Exchange
+from ko_tui.backend.access.kube.websocket import BufferedWebSocket
 from ko_tui.backend.access.source import (
     Cancel,
     ExecCancelledError,
@@ -43,10 +43,9 @@ STATUS = 3
 CLOSE_CHANNEL = 255  # only in v5; followed by the number of the channel that ends
 
 READS_AT_ONCE = 32
-WRITES_AT_ONCE = 32
-STDIN_CHUNK = 32 * 1024
+STDIN_CHUNK = 8 * 1024  # fits into a writable socket, so that sending does not block
+MIN_TIMEOUT_S = 0.05  # a timeout of 0 would make a socket non-blocking
 STATUS_LIMIT = 1024 * 1024
-_NORMAL_CLOSURE = (1000).to_bytes(2, "big")
 _WOULD_BLOCK = (ssl.SSLWantReadError, ssl.SSLWantWriteError, BlockingIOError)
 
 
@@ -75,29 +74,19 @@ class ExecRequest(Struct):
 class ExecStream:
     """Reads and writes until the exit status arrives or the deadline passes. Times are those of ``time.monotonic``."""
 
-    def __init__(
-        self,
-        connection: HttpConnection,
-        protocol: str,
-        request: ExecRequest,
-        abort: Abort,
-        timing: ExecTiming,
-        deadline: float,
-    ) -> None:
+    def __init__(self, exchange: Exchange, request: ExecRequest, timing: ExecTiming) -> None:
         self.stdout: list[bytes] = []
         self.stderr: list[bytes] = []
         self.ended_at = 0.0  # when the status arrived
-        self._connection = connection
-        self._sock = connection.sock
-        self._protocol = protocol
+        self._exchange = exchange
+        self._sock = exchange.sock
+        self._protocol = exchange.response.headers.get("Sec-WebSocket-Protocol", V4)
         self._request = request
-        self._abort = abort
         self._timing = timing
-        self._deadline = deadline
-        self._reader = websocket.FrameReader()
+        self._deadline = exchange.sent_at + request.timeout  # a credential plugin and connecting do not count
+        self._websocket = BufferedWebSocket()
         self._stdin = memoryview(request.stdin)
         self._stdin_open = bool(request.stdin)
-        self._unsent = b""
         self._status = bytearray()
         self._output_bytes = 0
         self._closed = False
@@ -108,11 +97,10 @@ class ExecStream:
 
     def run(self) -> int:
         """Return the exit code. Raises ExecError, with the output so far."""
-        self._sock.setblocking(False)
+        self._sock.settimeout(0)
         try:
             with selectors.DefaultSelector() as selector:
                 selector.register(self._sock, selectors.EVENT_READ)
-                selector.register(self._abort.wake, selectors.EVENT_READ)
                 self._loop(selector)
             self.ended_at = self.ended_at or time.monotonic()
             return self._exit_code()
@@ -124,24 +112,29 @@ class ExecStream:
             self._send_close()
 
     def _loop(self, selector: selectors.BaseSelector) -> None:
-        self._receive(self._connection.http.trailing_data[0])  # frames that arrived with the handshake
-        wants_write = False
-        may_have_data = False
+        early_frames = b""
+        with suppress(OSError):
+            early_frames = self._exchange.reader.read1()
+        self._receive(early_frames)
+        may_have_data = True
         while not self._closed:
             now = time.monotonic()
             self._check_time(now)
             if self.ended_at and now - self.ended_at >= self._timing.close_grace:
                 return  # the status is known, so the close frame is not needed
-            wants_write = wants_write or self._write()
-            events = self._select(selector, wants_write, 0 if may_have_data else self._seconds_to_wait(now))
+            if self._stdin_open and not self._websocket.unsent:
+                self._queue_stdin()
+            events = self._select(selector, 0 if may_have_data else self._seconds_to_wait(now))
             if events & selectors.EVENT_WRITE:
-                wants_write = False
+                self._write()
             if may_have_data or events & selectors.EVENT_READ:
                 may_have_data = self._read()
 
-    def _select(self, selector: selectors.BaseSelector, wants_write: bool, seconds: float) -> int:
+    def _select(self, selector: selectors.BaseSelector, seconds: float) -> int:
         """Wait for the socket, and return its events. Raises ExecCancelledError."""
-        selector.modify(self._sock, selectors.EVENT_READ | (selectors.EVENT_WRITE if wants_write else 0))
+        selector.modify(
+            self._sock, selectors.EVENT_READ | (selectors.EVENT_WRITE if self._websocket.unsent else 0)
+        )
         ready = {key.fileobj: events for key, events in selector.select(seconds)}
         self._check_cancelled()
         return ready.get(self._sock, 0)
@@ -154,7 +147,7 @@ class ExecStream:
         return self._last_data_at + self._timing.silence if self._got_pong else math.inf
 
     def _check_cancelled(self) -> None:
-        if self._abort.triggered:
+        if self._exchange.abort.triggered:
             raise ExecCancelledError(tr("Cancelled. The output is incomplete."), begun=True)
 
     def _check_time(self, now: float) -> None:
@@ -172,7 +165,7 @@ class ExecStream:
             )
         if now >= self._next_ping_at:
             self._next_ping_at = now + self._timing.ping
-            self._queue(websocket.PING, b"")
+            self._websocket.ping()
 
     def _timeout_error(self) -> ExecTimeoutError:
         request = self._request
@@ -191,24 +184,16 @@ class ExecStream:
             next_step,
         )
 
-    def _write(self) -> bool:
-        """Write queued frames and some of the input. Return True if there is more to write."""
-        for _ in range(WRITES_AT_ONCE):
-            if not self._unsent and self._stdin_open:
-                self._queue_stdin()
-            if not self._unsent:
-                return False
-            try:
-                self._unsent = self._unsent[self._sock.send(self._unsent) :]
-            except _WOULD_BLOCK:
-                return True
-            except OSError as error:
-                # Keep reading: the command may have ended, and its status may still be unread.
-                self._unsent = b""
-                self._stdin_open = False
-                self._connection_problem = self._connection_problem or error.strerror or str(error)
-                return False
-        return bool(self._unsent) or self._stdin_open
+    def _write(self) -> None:
+        """Write one whole frame. Through an HTTPS proxy, urllib3 cannot resume a partial write."""
+        self._sock.settimeout(max(MIN_TIMEOUT_S, self._deadline - time.monotonic()))
+        try:
+            self._sock.sendall(self._websocket.unsent.popleft())
+        except OSError as error:
+            # Keep reading: the command may have ended, and its status may still be unread.
+            self._stdin_open = False
+            self._connection_problem = self._connection_problem or error.strerror or str(error)
+        self._sock.settimeout(0)
 
     def _queue_stdin(self) -> None:
         """Queue the next chunk of the input, or its end if the protocol supports that."""
@@ -216,12 +201,9 @@ class ExecStream:
         self._stdin = self._stdin[STDIN_CHUNK:]
         self._stdin_open = bool(chunk)
         if chunk:
-            self._queue(websocket.BINARY, bytes([STDIN]) + chunk.tobytes())
+            self._websocket.send_binary(bytes([STDIN]) + chunk.tobytes())
         elif self._protocol == V5:
-            self._queue(websocket.BINARY, bytes([CLOSE_CHANNEL, STDIN]))
-
-    def _queue(self, opcode: int, payload: bytes) -> None:
-        self._unsent += websocket.client_frame(opcode, payload)
+            self._websocket.send_binary(bytes([CLOSE_CHANNEL, STDIN]))
 
     def _read(self) -> bool:
         """Read a limited amount, so that the loop also handles deadlines and input. Return True if more may follow."""
@@ -248,24 +230,23 @@ class ExecStream:
     def _receive(self, data: bytes) -> None:
         self._last_data_at = time.monotonic()
         try:
-            for event in self._reader.feed(data):
-                self._handle(event)
-        except websocket.BadFrameError as error:
+            for opcode, payload in self._websocket.feed(data):
+                if opcode == ABNF.OPCODE_CLOSE:
+                    self._mark_closed("")
+                elif opcode == ABNF.OPCODE_PONG:
+                    self._got_pong = True
+                elif opcode != ABNF.OPCODE_PING and len(payload) > 1:
+                    self._handle(payload[0], payload[1:])
+        except WebSocketException as error:
             self._mark_closed(str(error))
 
-    def _handle(self, event: websocket.FrameEvent) -> None:
-        if event.kind == "close":
-            self._mark_closed("")
-        elif event.kind == "ping":
-            self._queue(websocket.PONG, event.payload)
-        elif event.kind == "pong":
-            self._got_pong = True
-        elif event.channel == STDOUT:
-            self._deliver(event.payload, self._request.on_stdout or self.stdout.append)
-        elif event.channel == STDERR:
-            self._deliver(event.payload, self._request.on_stderr or self.stderr.append)
-        elif event.channel == STATUS and len(self._status) < STATUS_LIMIT:
-            self._status += event.payload
+    def _handle(self, channel: int, data: bytes) -> None:
+        if channel == STDOUT:
+            self._deliver(data, self._request.on_stdout or self.stdout.append)
+        elif channel == STDERR:
+            self._deliver(data, self._request.on_stderr or self.stderr.append)
+        elif channel == STATUS and len(self._status) < STATUS_LIMIT:
+            self._status += data
             self.ended_at = time.monotonic()
 
     def _deliver(self, output: bytes, on_output: OnBytes) -> None:
@@ -308,6 +289,6 @@ class ExecStream:
 
     def _send_close(self) -> None:
         """Send a close frame if the socket accepts it at once."""
-        if not self._unsent:
-            with suppress(OSError):
-                self._sock.send(websocket.client_frame(websocket.CLOSE, _NORMAL_CLOSURE))
+        self._websocket.send_close()
+        with suppress(OSError):
+            self._sock.send(self._websocket.unsent.pop())

@@ -3,6 +3,9 @@
 The order is ``--kubeconfig``, every file of ``$KUBECONFIG``, ``~/.kube/config``, and then the service account of the
 pod that ko-tui runs in. The first file that defines a cluster, user or context wins. Paths are relative to the file
 that contains them (Kubernetes documentation, "Organizing Cluster Access").
+
+``kubernetes.config`` does not read the files: it takes the current context from the last one, so it could open another
+cluster than kubectl does, and it ignores impersonation. It provides the tokens, in ``credentials.py``.
 """
 
 from __future__ import annotations

@@ -5,7 +5,8 @@ from __future__ import annotations
 import threading
 from math import inf
 
-from ko_tui.backend.access.kube.http import HttpResponse
+from urllib3 import BaseHTTPResponse
+
 from ko_tui.util.clock import now
 
 TOO_MANY_REQUESTS = 429
@@ -16,13 +17,13 @@ MAX_PAUSE_SECONDS = 240.0
 MAX_RETRY_AFTER_SECONDS = 3600.0
 
 
-def retry_after(response: HttpResponse) -> float:
+def retry_after(response: BaseHTTPResponse) -> float:
     """Return the seconds in a response's ``Retry-After``; 1 if it has no number."""
     seconds = response.headers.get("Retry-After", "")
     return min(MAX_RETRY_AFTER_SECONDS, float(seconds)) if seconds.isdecimal() else 1.0
 
 
-def retry_delay(response: HttpResponse, retries: int) -> float | None:
+def retry_delay(response: BaseHTTPResponse, retries: int) -> float | None:
     """Return after how many seconds to repeat a request that was already repeated ``retries`` times; None for never."""
     if response.status != TOO_MANY_REQUESTS or retries >= RETRIES:
         return None
@@ -43,7 +44,7 @@ class Throttle:
         """What is left of the pause."""
         return max(0.0, self._until - now())
 
-    def observe(self, response: HttpResponse) -> None:
+    def observe(self, response: BaseHTTPResponse) -> None:
         """Begin or extend the pause if a response is a 429. It lasts at least until its ``Retry-After``."""
         if response.status != TOO_MANY_REQUESTS:
             return

@@ -1,4 +1,7 @@
-"""TLS to the API server: the certificate authority of the cluster, and the client certificate."""
+"""TLS to the API server: the certificate authority of the cluster, and the client certificate.
+
+The official client would write the private key to a temporary file, which stays there if the process is killed.
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,11 @@
-"""Watch the objects of a kind, and reconnect with back-off."""
+"""Watch the objects of a kind, and reconnect with back-off.
+
+The official client's watch reconnects without a pause, and repeats an expired resourceVersion.
+"""
 
 from __future__ import annotations
 
 import random
-import socket
 import time
 from collections.abc import Iterator
 from contextlib import suppress
@@ -15,7 +17,7 @@ from ko_tui.backend.access.kube.api_client import ApiClient
 from ko_tui.backend.access.kube.api_errors import JSON_ERRORS, GoneError, parse_status, status_error
 from ko_tui.backend.access.kube.cancel import Abort
 from ko_tui.backend.access.kube.decoding import bookmark_version, decode, object_decoder
-from ko_tui.backend.access.kube.http import BadResponseError, HttpResponse, body_chunks
+from ko_tui.backend.access.kube.http import NETWORK_ERRORS, BadResponseError, Exchange, body_chunks
 from ko_tui.backend.access.kube.urls import collection_path, selector_query
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
@@ -111,30 +113,30 @@ class ResourceWatch:
     def _events_of_one_connection(self, abort: Abort) -> Iterator[WatchEvent]:
         action = tr("watch {plural}", plural=self._resource.plural)
         decoder = object_decoder(self._resource)
-        response = self._open(abort)
+        exchange = self._open(abort)
+        response = exchange.response
         try:
             if response.status >= 300:
-                raise status_error(response.status, self._client.read_body(response, action, abort), action)
+                raise status_error(response.status, self._client.read_body(exchange, action), action)
             if self._is_lost:
                 self._is_lost = False
                 yield WatchEvent("BACK", None)
-            for line in _lines(response):
+            for line in _lines(body_chunks(response)):
                 event = parse_event(line, decoder, action)
                 self._version = event.resource_version or self._version
                 yield event
                 if abort.triggered:
                     return
-        except OSError as error:
+        except NETWORK_ERRORS as error:
             raise self._client.network_error(error, abort) from None
         except JSON_ERRORS as error:
             raise ApiUnavailableError(
                 tr("The {action} returned an invalid event: {error}.", action=action, error=error)
             ) from None
         finally:
-            abort.attach(None)
-            response.close()
+            exchange.close()
 
-    def _open(self, abort: Abort) -> HttpResponse:
+    def _open(self, abort: Abort) -> Exchange:
         query = {
             "watch": "true",
             "allowWatchBookmarks": "true",
@@ -147,24 +149,16 @@ class ResourceWatch:
             query["resourceVersion"] = self._version
         path = collection_path(self._resource, self._selection.get("namespace"))
         timeout = self._backoff.read_timeout
-        response = self._client.open("GET", path, query, read_timeout=min(OPEN_SECONDS, timeout), abort=abort)
+        exchange = self._client.open("GET", path, query, read_timeout=min(OPEN_SECONDS, timeout), abort=abort)
         with suppress(OSError):  # an abort has closed it, which the first read reports
-            response.connection.sock.settimeout(timeout)
-            _probe_often(response.connection.sock)
-        return response
+            exchange.sock.settimeout(timeout)
+        return exchange
 
 
-def _probe_often(sock: socket.socket) -> None:
-    """Have the kernel close a connection within 14 s after its peer has gone (tcp(7)). macOS has TCP_KEEPALIVE."""
-    for name, value in (("TCP_KEEPIDLE", 5), ("TCP_KEEPALIVE", 5), ("TCP_KEEPINTVL", 3), ("TCP_KEEPCNT", 3)):
-        if hasattr(socket, name):
-            sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
-
-
-def _lines(response: HttpResponse) -> Iterator[bytes]:
+def _lines(chunks: Iterator[bytes]) -> Iterator[bytes]:
     """Yield complete lines as they arrive. The chunks of a long line are joined only once."""
     partial_line: list[bytes] = []
-    for chunk in body_chunks(response):
+    for chunk in chunks:
         if sum(map(len, partial_line)) > LINE_LIMIT:
             raise BadResponseError(tr("an event is larger than {limit} MiB", limit=LINE_LIMIT >> 20))
         *lines, rest = chunk.split(b"\n")

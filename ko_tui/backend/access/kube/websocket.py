@@ -1,115 +1,64 @@
-"""WebSocket frames (RFC 6455, section 5). In the Kubernetes exec protocol, a message starts with its channel."""
+"""websocket-client on buffers instead of a socket, so that the exec loop decides when to read and write."""
 
 from __future__ import annotations
 
-import os
+import socket
+from collections import deque
 from collections.abc import Iterator
-from typing import Literal, NamedTuple
+from contextlib import suppress
+from io import BytesIO
+from typing import cast
+
+from websocket import ABNF, WebSocket, WebSocketProtocolException
 
 from ko_tui.i18n import tr
 
-# Opcodes.
-CONTINUATION = 0
-TEXT = 1
-BINARY = 2
-CLOSE = 8
-PING = 9
-PONG = 10
-
-MAX_CONTROL_PAYLOAD = 125
-NO_CHANNEL = -1
-_FIN = 0x80
-_MASKED = 0x80
-_RESERVED_BITS = 0x70
-_CONTROL_KINDS: dict[int, Literal["close", "ping", "pong"]] = {CLOSE: "close", PING: "ping", PONG: "pong"}
+MESSAGE_LIMIT = 16 * 1024 * 1024  # bytes; a kubelet's messages have 32 KiB
 
 
-class BadFrameError(Exception):
-    """The server sent a frame that violates the protocol."""
-
-
-class FrameEvent(NamedTuple):
-    """Some data of a channel, or a whole control frame, which has NO_CHANNEL."""
-
-    kind: Literal["data", "close", "ping", "pong"]
-    channel: int
-    payload: bytes
-
-
-class FrameReader:
-    """Parses a stream of frames. It passes data on at once, and buffers only incomplete headers and control frames."""
+class _Buffers:
+    """The part of a non-blocking socket that websocket-client uses."""
 
     def __init__(self) -> None:
-        self._buffer = b""
-        self._payload_left = 0  # bytes of the current data frame
-        self._is_final_frame = True
-        self._in_message = False
-        self._channel = NO_CHANNEL  # until the first byte of a message arrives
+        self.unread = BytesIO()
+        self.unsent: deque[bytes] = deque()
 
-    def feed(self, data: bytes) -> Iterator[FrameEvent]:
-        """Yield the events that ``data`` completes. Raises BadFrameError."""
-        unread = memoryview(self._buffer + data)
-        self._buffer = b""
-        while unread:
-            if self._payload_left:
-                size = self._payload_left
-                if payload := self._take_payload(bytes(unread[:size])):
-                    yield FrameEvent("data", self._channel, payload)
-            else:
-                opcode, header_size, length = _parse_header(unread)
-                size = header_size + (length if opcode in _CONTROL_KINDS else 0)
-                if len(unread) < size:
-                    self._buffer = bytes(unread)
-                    return
-                if opcode in _CONTROL_KINDS:
-                    yield FrameEvent(_CONTROL_KINDS[opcode], NO_CHANNEL, bytes(unread[header_size:size]))
-                else:
-                    self._begin_data_frame(opcode, length, is_final=bool(unread[0] & _FIN))
-            unread = unread[size:]
-            if not self._payload_left and self._is_final_frame:
-                self._in_message = False
-                self._channel = NO_CHANNEL
+    def gettimeout(self) -> float:
+        return 0
 
-    def _begin_data_frame(self, opcode: int, length: int, *, is_final: bool) -> None:
-        expected = (CONTINUATION,) if self._in_message else (TEXT, BINARY)
-        if opcode not in expected:
-            raise BadFrameError(tr("unexpected frame of type {opcode}", opcode=opcode))
-        self._is_final_frame = is_final
-        self._payload_left = length
-        self._in_message = True
+    def recv(self, size: int) -> bytes:
+        if data := self.unread.read(size):
+            return data
+        raise BlockingIOError
 
-    def _take_payload(self, payload: bytes) -> bytes:
-        """Count bytes of the current data frame, and return them without the channel number."""
-        self._payload_left -= len(payload)
-        if self._channel != NO_CHANNEL:
-            return payload
-        self._channel = payload[0]
-        return payload[1:]
+    def send(self, frame: bytes) -> int:
+        self.unsent.append(frame)
+        return len(frame)
 
 
-def _parse_header(data: memoryview) -> tuple[int, int, int]:
-    """Return the opcode, header size and payload length. The size exceeds ``data`` if the header is incomplete."""
-    opcode = data[0] & 0x0F
-    if len(data) < 2:
-        return opcode, 2, 0
-    length = data[1] & 0x7F
-    if data[0] & _RESERVED_BITS or data[1] & _MASKED:
-        raise BadFrameError(tr("reserved bits or a mask are set in a frame from the server"))
-    if opcode >= CLOSE and (
-        opcode not in _CONTROL_KINDS or length > MAX_CONTROL_PAYLOAD or not data[0] & _FIN
-    ):
-        raise BadFrameError(tr("malformed control frame of type {opcode}", opcode=opcode))
-    if length < 126:
-        return opcode, 2, length
-    header_size = 4 if length == 126 else 10
-    return opcode, header_size, int.from_bytes(data[2:header_size], "big")
+class BufferedWebSocket(WebSocket):
+    """A WebSocket after its handshake. The frames that it sends, including replies to pings, wait in ``unsent``."""
 
+    def __init__(self) -> None:
+        super().__init__(enable_multithread=False, skip_utf8_validation=True)
+        self._buffers = _Buffers()
+        self._message_bytes = 0
+        self.sock = cast(socket.socket, self._buffers)
+        self.unsent = self._buffers.unsent
 
-def client_frame(opcode: int, payload: bytes) -> bytes:
-    """Return a masked frame with a payload of less than 64 KiB."""
-    size = len(payload)
-    key = os.urandom(4)
-    length = bytes([_MASKED | size]) if size < 126 else b"\xfe" + size.to_bytes(2, "big")
-    mask = (key * (size // 4 + 1))[:size]
-    masked = int.from_bytes(payload, "big") ^ int.from_bytes(mask, "big")
-    return bytes([_FIN | opcode]) + length + key + masked.to_bytes(size, "big")
+    def feed(self, data: bytes) -> Iterator[tuple[int, bytes]]:
+        """Yield the opcode and payload of each message that ``data`` completes. Raises WebSocketException."""
+        self._buffers.unread = BytesIO(data)
+        self._message_bytes += len(data)
+        if self._message_bytes > MESSAGE_LIMIT:
+            raise WebSocketProtocolException(
+                tr("a message is larger than {limit} MiB", limit=MESSAGE_LIMIT >> 20)
+            )
+        with suppress(BlockingIOError):
+            while True:
+                opcode, frame = self.recv_data_frame(control_frame=True)
+                if frame.mask_value:
+                    raise WebSocketProtocolException(tr("a frame from the server is masked"))
+                if opcode in (ABNF.OPCODE_BINARY, ABNF.OPCODE_TEXT):
+                    self._message_bytes = 0
+                yield opcode, frame.data
