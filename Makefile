@@ -7,7 +7,7 @@ STAMP  := $(VENV)/.ready
 DOCS   := $(VENV)/.docs
 MO     := $(patsubst %.po,%.mo,$(wildcard ko_tui/locale/*/LC_MESSAGES/*.po))
 ARGS   ?=
-PIP    := $(if $(shell command -v uv 2>/dev/null),uv pip install --python $(BIN)/python,$(BIN)/python -m pip install --disable-pip-version-check) -c constraints.txt
+PIP    := $(if $(shell command -v uv 2>/dev/null),uv pip install --python $(BIN)/python,$(BIN)/python -m pip install --disable-pip-version-check) --quiet -c constraints.txt
 
 # Where tests/install-packages puts a kubectl when this machine has none that is new enough.
 export KUBECTL := $(abspath $(VENV))/kubectl
@@ -31,7 +31,7 @@ BY_RELEASE  := tests/lab/ovn_tools/test_invalid_values.py tests/release/test_fau
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 
-.PHONY: demo test test-integration test-lab test-release test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
+.PHONY: demo test test-sweeps test-integration test-lab test-release test-cluster record record-cases lint format translations bench lab differential faults generated-faults \
 	binary plugin docs pictures screenshots snapshot-demo packages clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), and the demo has faults on purpose.
@@ -41,7 +41,11 @@ demo: $(DEMO) $(MO)
 
 ## make test: parsers, rules, the simulator, every command and screen on the demo; as any user, without OVN
 test: $(STAMP)
-	@$(PYTEST) -n 2 $(call tests,-m "not slow" $(QUICK))
+	@$(PYTEST) -n 2 $(call tests,-m "not slow and not sweep" $(QUICK))
+
+## make test-sweeps: every problem in every command, and the replays of all recordings; as any user, without OVN
+test-sweeps: $(STAMP)
+	@$(PYTEST) -n 2 $(call tests,-m "not slow and sweep" $(QUICK))
 
 ## make test-integration: the API stand-in, terminals, signals, and screens in depth
 test-integration: $(STAMP)
@@ -146,7 +150,7 @@ pictures: $(DOCS)
 packages: | $(DEMO)
 	@./tests/install-packages
 
-# The demo opens no cluster, so it skips the kubernetes package. That saves 20 packages and two thirds of the install time.
+# The demo opens no cluster, so it skips the Kubernetes libraries. That saves 20 packages and two thirds of the install time.
 $(DEMO): pyproject.toml constraints.txt
 	@echo "Installing what ko-tui needs into $(VENV), once."
 	@if [ ! -x $(BIN)/python ]; then \
@@ -155,7 +159,7 @@ $(DEMO): pyproject.toml constraints.txt
 	  || { rm -f $(BIN)/python*; exit 1; }; \
 	fi
 	@$(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"], sep="\n")' \
-	  | grep -v '^kubernetes' > $(VENV)/demo.txt
+	  | grep -Ev '^(kubernetes|urllib3|websocket)' > $(VENV)/demo.txt
 	@$(PIP) --no-compile -r $(VENV)/demo.txt babel
 	@touch $(DEMO)
 

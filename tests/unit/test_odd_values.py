@@ -33,6 +33,7 @@ def assert_no_crash(demo: EditableDemo, command: str, edits: list[Edit]) -> None
 
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("count", [1, pytest.param(18, marks=pytest.mark.slow)])
+@pytest.mark.sweep
 def test_random_states(demo: EditableDemo, command: str, count: int) -> None:
     for_states(demo, command, count, 0, lambda command, edits: assert_no_crash(demo, command, edits))
 

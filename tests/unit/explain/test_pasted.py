@@ -84,6 +84,7 @@ def told(explained: ExplainedTrace) -> tuple[object, ...]:
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES)
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
+@pytest.mark.sweep
 def test_copying_changes_nothing(version: str, damage: Callable[[str], str], name: str) -> None:
     text = traces(version)[name]
     assert as_printed(text).rstrip("\n") == text.rstrip("\n")

@@ -20,6 +20,7 @@ def problems(lines: Iterable[str]) -> list[LogMessage]:
 
 
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.sweep
 def test_every_message_is_known_and_those_of_a_healthy_cluster_are_harmless(release: str) -> None:
     files = [read_records(path) for path in (FOLDER / "recordings" / release).glob(f"*{SUFFIX}")]
     healthy = problems(line for base, *_ in files for line in base["log"])

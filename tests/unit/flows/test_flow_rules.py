@@ -151,6 +151,7 @@ def repeated_rows(rows: TableRows[Any]) -> list[str]:
 
 
 @pytest.mark.parametrize("snapshot", SNAPSHOTS, ids=lambda path: path.stem)
+@pytest.mark.sweep
 def test_rows_are_distinct_and_have_their_values(snapshot: Path) -> None:
     with closing(open_session(SessionOptions(snapshot=str(snapshot)))) as session:
         store = logical_flows(session, "").value
@@ -160,6 +161,7 @@ def test_rows_are_distinct_and_have_their_values(snapshot: Path) -> None:
 
 
 @pytest.mark.parametrize("file", sorted((FIXTURES / "flows").glob("*.xz")), ids=lambda path: path.stem)
+@pytest.mark.sweep
 def test_rows_of_other_releases_are_distinct_and_have_their_values(file: Path) -> None:
     printed = lzma.decompress(file.read_bytes())
     store = FlowStore()

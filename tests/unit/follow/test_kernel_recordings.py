@@ -18,6 +18,7 @@ ALSO_SHOWN = {
 
 
 @pytest.mark.parametrize("fault", [*FAULTS, *HEALTHY], ids=lambda fault: fault.name)
+@pytest.mark.sweep
 def test_recorded_run(fault: Fault, request: pytest.FixtureRequest) -> None:
     recording = Recording.load(fault.name)
     source = ReplayedSource(recording)

@@ -63,6 +63,7 @@ def test_example_covers_the_commands_that_show_its_problem(example: Example) -> 
 
 @each_example
 @pytest.mark.sample(every=4)
+@pytest.mark.sweep
 def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
     session = cluster.session
@@ -94,6 +95,7 @@ def examples_of(*packages: str) -> pytest.MarkDecorator:
 
 @examples_of("objects", "subnets", "services", "gateways")
 @pytest.mark.sample(every=4)
+@pytest.mark.sweep
 def test_map_marks_the_objects_that_it_shows(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
     problem = problem_of(example, check_everything(Model(cluster.session), example))
@@ -106,6 +108,7 @@ def test_map_marks_the_objects_that_it_shows(cluster: ChangedCluster, example: E
 
 @examples_of("services")
 @pytest.mark.sample(every=2)
+@pytest.mark.sweep
 def test_why_names_the_problem_of_a_service_or_its_subnet(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
     owner = problem_of(example, check_everything(Model(cluster.session), example)).owner
@@ -132,6 +135,7 @@ def test_pod_depends_on_the_port_of_its_node(cluster: ChangedCluster) -> None:
 
 @each_example
 @pytest.mark.sample(every=4)
+@pytest.mark.sweep
 def test_failed_read_keeps_the_problem_or_is_unknown(
     cluster: ChangedCluster, example: Example, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -174,6 +178,7 @@ class ReadFailures:
 
 @each_example
 @pytest.mark.sample(every=2)
+@pytest.mark.sweep
 def test_same_answer_for_one_or_all_and_after_an_update(cluster: ChangedCluster, example: Example) -> None:
     session = cluster.session
     updated = Model(session)

@@ -44,6 +44,7 @@ def way(trace):
 
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.sweep
 def test_every_recorded_trace_is_explained_without_a_gap(version, lang):
     for name in traces(version):
         made = explained(name, version)

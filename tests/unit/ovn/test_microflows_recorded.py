@@ -46,6 +46,7 @@ def packet(file: Path, microflow: str) -> str | None:
         for symbol in recorded(file)["packets"]
     ],
 )
+@pytest.mark.sweep
 def test_the_same_packet_or_none(file: Path, symbol: str) -> None:
     real = recorded(file)["packets"][symbol]
     compared = {flow: made for flow, made in real.items() if made or not ONLY_WE_ACCEPT.search(flow)}

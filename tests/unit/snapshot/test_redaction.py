@@ -139,6 +139,7 @@ def redacted_demo(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Any]:
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.slow] * (name in COSTLY)) for name in LINES]
 )
+@pytest.mark.sweep
 def test_every_command_gives_the_same_verdicts(
     name: str, redacted_demo: tuple[Path, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:

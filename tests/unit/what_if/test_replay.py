@@ -29,6 +29,7 @@ def outcomes(release: str, file: str) -> dict[str, Outcome]:
 
 
 @pytest.mark.parametrize("release", sorted({release for release, _ in FILES}))
+@pytest.mark.sweep
 def test_the_recorded_rows_are_predicted(release: str) -> None:
     results = {
         f"{file}/{case}": outcome
