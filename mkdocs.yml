@@ -49,4 +49,7 @@ nav:
       - details/what-if.md
       - details/installs.md
       - size.md
+  - Development:
       - architecture.md
+      - development/tests.md
+      - development/lab.md

@@ -39,21 +39,25 @@ class TextFile(SingleFileSnapshotExtension):
 
 
 def cases(lines: Mapping[str, str], *, with_json: bool) -> list[Any]:
-    """Return a pytest parameter for each command line in each language and form.
-
-    JSON is English in every language, so its second run is marked slow for the commands that take seconds.
-    """
+    """Return a pytest parameter for each command line in each language and form."""
     forms = {"text": "", "json": " --json"} if with_json else {"text": ""}
     return [
         pytest.param(
             f"--demo --lang {language} {line}{option}",
             id=f"{name}-{language}-{form}",
-            marks=[pytest.mark.slow] if name in _COSTLY and (language, form) == ("zh", "json") else [],
+            marks=_marks(name, language, form),
         )
         for name, line in lines.items()
         for language in ("en", "zh")
         for form, option in forms.items()
     ]
+
+
+def _marks(name: str, language: str, form: str) -> list[pytest.MarkDecorator]:
+    """Keep the English text in ``make test``. JSON is the same in every language, so a costly second run is slow."""
+    if name in _COSTLY and (language, form) == ("zh", "json"):
+        return [pytest.mark.slow]
+    return [] if (language, form) == ("en", "text") else [pytest.mark.sweep]
 
 
 @pytest.fixture

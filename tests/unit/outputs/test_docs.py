@@ -31,7 +31,7 @@ def test_all_commands_parse_and_most_can_run() -> None:
 
 
 def test_links_and_paths_exist() -> None:
-    texts = {page: page.read_text() for page in (*PAGES, ROOT / "CONTRIBUTING.md")}
+    texts = {page: page.read_text() for page in (*PAGES, ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md")}
     paths = [
         page.parent / link for page, text in texts.items() for link in re.findall(r"\]\(([\w./-]+)[#)]", text)
     ]

@@ -67,7 +67,8 @@ class Abort:
 
         def run_step() -> None:
             try:
-                outcome.set_result(step())
+                step()
+                outcome.set_result(None)
             except Exception as error:
                 outcome.set_exception(error)
 
