@@ -96,7 +96,9 @@ def test_loss_between_the_nodes_is_not_delivered(
         assert pingers.run_round()
     trace = line(changed_lab, "trace", *PING, "--json")
     assert trace.status == 3
-    assert "pinger.isolated" in [finding["key"] for finding in json.loads(trace.out)["findings"]]
+    assert {"pinger.isolated", "between_nodes"} <= {
+        finding["key"] for finding in json.loads(trace.out)["findings"]
+    }
     until(lambda: not pingers.run_round(), "all pings to pass")
     assert line(changed_lab, "trace", *PING).status == 0
 

@@ -83,6 +83,7 @@ class PacketPath(Struct, frozen=True, kw_only=True):
     reroute: tuple[int, str] | None = (
         None  # the priority and match of the router policy that sets its last next hop
     )
+    next_hops: Collection[str] = ()  # of its last static route, and of the unused ones that outrank that
     missing_nat: tuple[str, str] | None = (
         None  # the kind and name of the EIP or rule that its gateway pod lacks
     )

@@ -29,6 +29,23 @@ def _reroute(cluster: ChangedCluster, hop: str, subnet: str = "join") -> None:
     )
 
 
+def add_source_route(cluster: ChangedCluster, hop: str, prefix: str = "10.16.0.0/16") -> None:
+    """Add a route to the default router, without a flow."""
+    route = {"ip_prefix": prefix, "nexthop": hop, "policy": "src-ip"}
+    cluster.insert("Logical_Router_Static_Route", route, ("Logical_Router", "ovn-cluster", "static_routes"))
+
+
+def skip_node_policy(cluster: ChangedCluster) -> None:
+    """Let the static routes decide for default/server, as a policy with the action allow does."""
+    cluster.set_south("Logical_Flow", f'match="{_MATCH}"', actions="reg8[0..15] = 0; next;")
+
+
+def _route_to_detached_subnet(cluster: ChangedCluster) -> None:
+    cluster.patch_object("Vpc", "ovn-cluster", spec={"enableExternal": True})
+    skip_node_policy(cluster)
+    add_source_route(cluster, "192.168.100.1")
+
+
 def _add_nat_gateway(cluster: ChangedCluster, *, is_ready: bool) -> None:
     """Make default/web-1 the NAT gateway of default/server, with an SNAT object but without its rule."""
     _reroute(cluster, "10.16.0.13", "ovn-default")
@@ -121,6 +138,7 @@ EXAMPLES = [
     ),
     Example(vips.UnroutedVip, "ovn-default", _allow_vip),
     Example(routes.DeadRoute, "ovn-cluster", partial(_reroute, hop="10.99.0.1")),
+    Example(routes.NoExternalPort, "ovn-cluster", _route_to_detached_subnet, _OUT),
     Example(routes.OwnHop, "ovn-cluster", partial(_reroute, hop="100.64.0.1"), _OUT),
     Example(routes.EmptyRouter, "ovn-cluster", _empty_router),
     Example(nat.RulesNotApplied, "gw1", partial(_add_nat_gateway, is_ready=True), _OUT),

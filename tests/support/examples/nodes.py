@@ -21,6 +21,9 @@ _FROM_POD = ("default/web-1 default/server tcp 8080", "default/web-1")
 _OUTSIDE = "default/web-0 8.8.8.8 tcp 443"
 _STOPPED = ExecResult(b"", b"cannot read pidfile (No such process)", 1, 0.0)
 _HANGS = ExecResult(b"", b"terminating with signal 14 (Alarm clock)", 142, 0.0)
+_NO_DATABASE = ExecResult(
+    b"", b"ovs-vsctl: unix:db.sock: database connection failed (Connection refused)", 1, 0.0
+)
 _Change = Callable[[ChangedCluster], object]
 
 
@@ -49,6 +52,11 @@ def _remove_port_name(cluster: ChangedCluster) -> None:
 def _rename_chassis(cluster: ChangedCluster) -> None:
     cluster.set_south("Chassis", f"hostname={NODE}", hostname="gone")
     cluster.set_south("Port_Binding", "logical_port=web-1.default", chassis=["set", []])
+
+
+def _close_database(cluster: ChangedCluster) -> None:
+    _output("dump-aggregate", _HANGS)(cluster)
+    _output("^ovs-vsctl", _NO_DATABASE)(cluster)
 
 
 def _leave_out(cluster: ChangedCluster) -> None:
@@ -138,6 +146,12 @@ def use_real_rules(cluster: ChangedCluster, flushed: str = "", forwarding: str =
 
 EXAMPLES = [
     Example(kernel.NoForwarding, NODE, partial(use_real_rules, forwarding="off")),
+    Example(
+        kernel.UnderlayThroughOvn,
+        NODE,
+        _output("route show table all", "192.168.100.0/24 via 100.64.0.1 dev ovn0"),
+        f"node//{NODE} default/underlay icmp",
+    ),
     Example(kernel.NoNatRules, NODE, partial(use_real_rules, flushed="OVN-POSTROUTING")),
     Example(kernel.NoProxyRules, NODE, partial(use_real_rules, flushed="KUBE-NODEPORTS")),
     Example(logs.KeepsLogging, NODE, partial(log_errors, minutes=(3, 2, 1))),
@@ -150,6 +164,7 @@ EXAMPLES = [
     Example(registration.StrayChassis, "gone", _rename_chassis),
     Example(daemons.NotSaved, NODE, _leave_out),
     Example(daemons.SwitchSilent, NODE, _output("dump-aggregate", _HANGS), *_TO_POD),
+    Example(daemons.DatabaseUnreachable, NODE, _close_database, *_TO_POD),
     Example(daemons.UserspaceSwitchStopped, NODE, _output("dump-aggregate", _STOPPED), *_FROM_POD),
     Example(daemons.NoFlows, NODE, _output("dump-aggregate", "flow_count=0"), *_TO_POD),
     Example(daemons.Disconnected, NODE, _output("connection-status", "not connected"), *_TO_POD),

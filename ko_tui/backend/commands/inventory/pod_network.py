@@ -38,6 +38,7 @@ from ko_tui.backend.model.state.pod_events import last_kubelet_event, waits_for_
 from ko_tui.backend.model.state.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.daemons import DatabaseUnreachable
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.binding import Misplaced, NotStarted, StartFailed, Unbound, Unplugged
 from ko_tui.backend.network.ports.interface import InterfaceDown, InterfaceLost, NotUp
@@ -288,6 +289,9 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
             return [_failed_step(model, nic, result.causes.get(problem, problem))]
     if result.crashes:
         return [*result.crashes]
+    for problem in result.problems:
+        if isinstance(problem, DatabaseUnreachable):  # the interface cannot be read, but may still work
+            return [replace(pod_finding(problem, model.namespace), severity=Severity.UNKNOWN)]
     for error in result.unread.get(subject, ()):
         if error.cause is not None and error.source != INSIDE_PODS:
             raise error.cause

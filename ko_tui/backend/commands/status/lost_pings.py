@@ -14,6 +14,7 @@ from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.pinger import PingerProblem
+from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import KoError
@@ -40,21 +41,26 @@ def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: C
     connection = losses[first.key, first.object].connection
     traces: dict[Sequence[str], Finding] = cluster.cache.get(_KEY, dict, max_age=EXAMINED_SECONDS).value
     if connection not in traces:
-        outcome = run_check(_trace, cluster, connection)
+        outcome = run_check(_trace, cluster, first.key, connection)
         if isinstance(outcome, Crash):
             return [*findings, outcome]
         traces[connection] = outcome
     return [_with_trace(item, traces[connection]) if item is first else item for item in findings]
 
 
-def _trace(cluster: Cluster, connection: Sequence[str]) -> Finding:
+def _trace(cluster: Cluster, key: str, connection: Sequence[str]) -> Finding:
     """Return the verdict on a connection, apart from the pingers. Raises only when cancelled."""
-    from ko_tui.backend.paths.connection.verdict import trace_without_pingers  # loads many parsers
+    from ko_tui.backend.paths.connection.verdict import (  # loads many parsers
+        loss_between_nodes,
+        trace_without_pingers,
+    )
 
     try:
         result = trace_without_pingers(
             cluster, prepare_trace(cluster, parse_words(connection), current_cancel())
         )
+        if note := loss_between_nodes(key, result):
+            return note
     except KoError as error:
         return unread_finding(UnreadError.of(error, N_("The path")))
     reply = result.return_path
@@ -65,6 +71,9 @@ def _with_trace(loss: Finding, verdict: Finding) -> Finding:
     if verdict.verdict in (Verdict.DROPPED, Verdict.PARTLY):
         seen = tr("Cause: {text}", text=verdict.title)
         loss = replace(loss, cause=verdict.cause or loss.cause)
+    elif verdict.key == BETWEEN_NODES:
+        seen = verdict.title
+        loss = replace(loss, next_step=verdict.next_step)
     elif verdict.verdict in (Verdict.UNKNOWN, None):
         seen = tr("No cause was found. {text}", text=verdict.title)
     else:

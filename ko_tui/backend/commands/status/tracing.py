@@ -48,7 +48,7 @@ from ko_tui.ovn.packet import Protocol
 NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
 _API_SERVICE = "svc/default/kubernetes"
-_NOT_MEANT_TO_ARRIVE = ("other_vpc", "nic_sends")
+_NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
 _VPC_DNS = f"{SWITCH_LB_RULE}vpc-dns-"
 _DECIDING_TABLES = ("Logical_Flow", "Port_Group", "Address_Set", "Port_Binding", "Load_Balancer")
 

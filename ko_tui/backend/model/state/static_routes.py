@@ -79,6 +79,15 @@ class LoopingPolicy(NamedTuple):
     priority: int
 
 
+class LoopingRoute(NamedTuple):
+    """A static route to ``hop``, the address of its own router's ``port``."""
+
+    router: str
+    prefix: str
+    hop: str
+    port: str
+
+
 class _Router(NamedTuple):
     """A router and its networks, as comma-separated lists. ``detached_networks`` are on ports that lead nowhere."""
 
@@ -112,20 +121,24 @@ def _find_unused(cluster: Cluster) -> Iterator[UnusedRoute]:
         yield from _unused_policies(router, referenced_rows(policies, row["policies"]))
 
 
-def looping_policies(cluster: Cluster) -> Iterator[LoopingPolicy]:
-    """Yield the policies that reroute to an address of their own router."""
-    routers, _, _, policy_rows, port_rows, _ = (
-        answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE)
-    )
-    policies, ports = ({row["_uuid"]: row for row in rows} for rows in (policy_rows, port_rows))
+def looping_routes(cluster: Cluster) -> Iterator[LoopingPolicy | LoopingRoute]:
+    """Yield the policies and routes to an address of their own router, but no subnet's source route to its gateway."""
+    routers, _, *tables, _ = (answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE))
+    routes, policies, ports = ({row["_uuid"]: row for row in rows} for rows in tables)
     for router in routers:
-        networks = (
-            network for port in referenced_rows(ports, router["ports"]) for network in many(port["networks"])
-        )
-        own = {network.partition("/")[0] for network in networks}
+        name = str(router["name"])
+        own = {
+            network.partition("/")[0]: port["name"]
+            for port in referenced_rows(ports, router["ports"])
+            for network in many(port["networks"])
+        }
         for policy in referenced_rows(policies, router["policies"]):
-            for hop in sorted(own.intersection(many(policy["nexthops"]))):
-                yield LoopingPolicy(str(router["name"]), str(policy["match"]), hop, int(policy["priority"]))
+            for hop in sorted(own.keys() & many(policy["nexthops"])):
+                yield LoopingPolicy(name, str(policy["match"]), hop, int(policy["priority"]))
+        for route in referenced_rows(routes, router["static_routes"]):
+            prefix, hop = str(route["ip_prefix"]), str(route["nexthop"])
+            if hop in own and not ("src-ip" in many(route["policy"]) and in_networks(hop, prefix)):
+                yield LoopingRoute(name, prefix, hop, own[hop])
 
 
 def _router(name: str, ports: Sequence[Row], attached_ports: Container[object]) -> _Router:

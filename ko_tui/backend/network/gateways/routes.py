@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Self
 
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nat import Translation, translations
@@ -16,11 +18,13 @@ from ko_tui.backend.model.state.controller import controller_release
 from ko_tui.backend.model.state.static_routes import (
     POD_GATEWAY_PRIORITY,
     LoopingPolicy,
+    LoopingRoute,
     UnusedRoute,
-    looping_policies,
+    looping_routes,
     router_rows,
     unused_routes,
 )
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
@@ -72,6 +76,19 @@ class DeadTransitRoute(DeadRoute, frozen=True):
     )
 
 
+class NoExternalPort(DeadRoute, frozen=True):
+    verdict = Verdict.DROPPED
+    title = N_("Router {name} has no port to subnet {subnet}, which has its next hop {hop}")
+    advice = N_(
+        "The Vpc has enableExternal, so kube-ovn-controller creates the port to its external subnet. Check its log, "
+        "and which subnet that is: kubectl describe vpc {name}"
+    )
+    subnet: str
+
+    def affects(self, path: PacketPath) -> bool:
+        return self.hop in path.next_hops
+
+
 class OwnHop(Problem, frozen=True):
     key = "route.own_hop"
     verdict = Verdict.DROPPED
@@ -97,6 +114,21 @@ class OwnHopOfPod(OwnHop, frozen=True):
         "Set external-gw-addr in ConfigMap ovn-external-gw-config, or the pod's annotation north_gateway, to the "
         "physical gateway. Then recreate the pod."
     )
+
+
+class OwnHopOfRoute(OwnHop, frozen=True):
+    """Only for a gateway port: elsewhere, such a route is a usual placeholder that policies override."""
+
+    title = N_("A route of router {name} has the router's own address {hop} as its next hop")
+    many = N_("{count} routes have their router's own address as the next hop")
+    evidence = "{match} → {hop}"
+    advice = N_(
+        "Use the address of the physical gateway, in the staticRoutes of Vpc {name} or as external-gw-addr in "
+        "ConfigMap ovn-external-gw-config."
+    )
+
+    def affects(self, path: PacketPath) -> bool:
+        return self.hop in path.next_hops
 
 
 class EmptyRouter(Problem, frozen=True):
@@ -147,8 +179,8 @@ def _row_counts(model: Model) -> Mapping[str, tuple[int, int]]:
 
 
 @fact(ROUTES)
-def _faulty_routes(model: Model) -> Sequence[UnusedRoute | LoopingPolicy]:
-    return [*unused_routes(model.cluster), *looping_policies(model.cluster)]
+def _faulty_routes(model: Model) -> Sequence[UnusedRoute | LoopingPolicy | LoopingRoute]:
+    return [*unused_routes(model.cluster), *looping_routes(model.cluster)]
 
 
 @fact(ROUTES)
@@ -163,10 +195,30 @@ def check_next_hops(model: Model, router: LogicalRouter) -> Iterator[Problem]:
         if isinstance(route, LoopingPolicy):
             loop = OwnHopOfPod if route.priority == POD_GATEWAY_PRIORITY else OwnHop
             yield loop(router, route.match, route.hop, route.priority)
+        elif isinstance(route, LoopingRoute):
+            if binding(model, f"cr-{route.port}"):
+                yield OwnHopOfRoute(router, route.prefix, route.hop, priority=0)
         elif route.has_valid_hop and route.why != "bfd":
-            seen = tr(_UNUSED_ROUTE_TEXTS[route.why], prefix=route.prefix, hop=route.hop)
-            variant = DeadTransitRoute if route.why == "transit" else DeadRoute
-            yield variant(router, route.prefix, route.hop, seen)
+            yield _dead_route(model, router, route)
+
+
+def _dead_route(model: Model, router: LogicalRouter, route: UnusedRoute) -> Problem:
+    seen = tr(_UNUSED_ROUTE_TEXTS[route.why], prefix=route.prefix, hop=route.hop)
+    if subnet := read_or("", _detached_subnet, model, route):
+        return NoExternalPort(router, route.prefix, route.hop, seen, subnet)
+    variant = DeadTransitRoute if route.why == "transit" else DeadRoute
+    return variant(router, route.prefix, route.hop, seen)
+
+
+def _detached_subnet(model: Model, route: UnusedRoute) -> str:
+    """Return the underlay subnet with the next hop, if the Vpc has enableExternal but no port there; otherwise ""."""
+    vpc = model.object(Vpc, route.router)
+    if vpc is None or not vpc.spec.enable_external:
+        return ""
+    for subnet in model.objects(Subnet):
+        if subnet.spec.vlan and in_networks(route.hop, subnet.spec.cidr_block):
+            return "" if binding(model, f"{vpc.name}-{subnet.name}") else subnet.name
+    return ""
 
 
 @LogicalRouter.check

@@ -87,6 +87,13 @@ class UserspaceSwitchStopped(SwitchStopped, frozen=True):
     effect = N_("Pods there have no network.")
 
 
+class DatabaseUnreachable(SwitchSilent, frozen=True):
+    """Without its database, ovs-vswitchd stops responding to OpenFlow (seen with Open vSwitch 3.1)."""
+
+    title = N_("The Open vSwitch database on {node} accepts no connection")
+    many = N_("The Open vSwitch database on {count} nodes accepts no connection")
+
+
 class NoFlows(Problem, frozen=True):
     key = "chassis.no_flows"
     severity = Severity.CRITICAL
@@ -209,10 +216,21 @@ def check_switch(model: Model, node: NodeSubject) -> Iterator[Problem]:
             raise
 
 
+def _database_error(model: Model, node: str) -> str:
+    """Return the error of ovs-vsctl if it cannot connect to ovsdb-server; otherwise ""."""
+    try:
+        bridge(model, node)
+    except UnreadError as error:
+        if "database connection failed" in error.reason:
+            return error.reason
+    return ""
+
+
 def _silent_switch(model: Model, node: NodeSubject, silence: NoResponse) -> Problem:
     pod = ovs_pod_name(model, node.name)
     if not silence.is_stopped:
-        return SwitchSilent(node, silence.why, pod)
+        why = _database_error(model, node.name)
+        return DatabaseUnreachable(node, why, pod) if why else SwitchSilent(node, silence.why, pod)
     if in_userspace(model, node.name):
         return UserspaceSwitchStopped(node, silence.why, pod)
     return SwitchStopped(node, silence.why, pod)

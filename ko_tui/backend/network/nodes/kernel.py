@@ -1,13 +1,15 @@
-"""Check that a node forwards and translates IPv4 packets. A trace does not use this: it follows its own packet."""
+"""Check that a node routes, forwards and translates IPv4 packets. A trace mostly follows its own packet instead."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Self
 
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import all_node_names, controller_status
+from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.pods import is_out_of_reach
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
@@ -15,7 +17,9 @@ from ko_tui.backend.model.stack import Stack
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.linux.netfilter import Table
+from ko_tui.ovn.verdict import Verdict
 
 IPTABLES = "iptables"
 MAX_NODES = 10  # in a larger cluster, only a named node is read: kube-proxy makes the table large
@@ -24,7 +28,7 @@ _PROXY_CHAINS = {"KUBE-SERVICES": "KUBE-SVC-", "KUBE-NODEPORTS": "KUBE-EXT-"}  #
 
 
 class NodeKernel(Subject, frozen=True):
-    """The forwarding setting and the table nat of a node."""
+    """The routes, the forwarding setting and the table nat of a node."""
 
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
@@ -44,7 +48,7 @@ class NodeKernel(Subject, frozen=True):
 
         reads = [
             SlowRead(partial(after_switch, read), self.node)
-            for read in (partial(stack.tables, "nat"), stack.device_settings)
+            for read in (partial(stack.tables, "nat"), stack.device_settings, stack.routes)
         ]
         return reads if self.is_read(model) else ()
 
@@ -87,23 +91,78 @@ class NoProxyRules(NoNatRules, frozen=True):
     )
 
 
+class UnderlayThroughOvn(Problem, frozen=True):
+    key = "node.underlay_route"
+    verdict = Verdict.UNKNOWN
+    title = N_("Node {node} routes underlay subnet {subnet} through ovn0")
+    many = N_("{count} nodes route an underlay subnet through ovn0")
+    evidence = "{route}"
+    effect = N_("Its packets enter OVN instead of the physical network, so replies may be lost.")
+    advice = N_(
+        "Unless that is intended, route it through the physical network. On {node}: ip route show {network}"
+    )
+    subnet: str
+    network: str
+    route: str
+
+    def affects(self, path: PacketPath) -> bool:
+        return in_networks(path.destination, self.network)
+
+
+def physical_networks(model: Model) -> Mapping[str, str]:
+    """Return the subnet of each network for which kube-ovn-cni adds no route (pkg/daemon, reconcileRouters)."""
+    subnets = model.objects(Subnet)
+    routed = {
+        subnet.spec.cidr_block
+        for subnet in subnets
+        if subnet.is_routed and subnet.vpc == model.flags.cluster_router
+    }
+    return {
+        network: subnet.name
+        for subnet in subnets
+        if not subnet.is_routed and subnet.spec.cidr_block not in routed
+        for network in subnet.spec.cidr_block.split(",")
+    }
+
+
+@NodeKernel.check
+def check_routes(model: Model, kernel: NodeKernel) -> Sequence[Problem]:
+    """Check that a node reaches underlay subnets through the physical network."""
+    networks = physical_networks(model) if kernel.is_read(model) else {}
+    return _check_stack(model, kernel, partial(_route_problems, networks), "ip route")
+
+
 @NodeKernel.check
 def check_kernel(model: Model, kernel: NodeKernel) -> Sequence[Problem]:
     """Check a node on which kube-ovn-cni has created its chains of iptables."""
+    return _check_stack(model, kernel, _nat_problems, IPTABLES)
+
+
+def _check_stack(
+    model: Model, kernel: NodeKernel, check: Callable[[Stack, NodeKernel], Iterable[Problem]], source: str
+) -> Sequence[Problem]:
     if not kernel.is_read(model):
         return ()
     controller_status(model, kernel.node)  # raises if no command runs there
     try:
-        return list(_problems(Stack(model, kernel.node, "", 4), kernel))
+        return list(check(Stack(model, kernel.node, "", 4), kernel))
     except UnreadError as error:
         if not error.withholds_verdict or is_out_of_reach(error.cause or error):
             return ()  # the snapshot has no such read, or the missing pod is a problem of its own
         raise UnreadError(
-            error.reason, is_error=error.is_error, source=IPTABLES, node=kernel.node, cause=error.cause
+            error.reason, is_error=error.is_error, source=source, node=kernel.node, cause=error.cause
         ) from None
 
 
-def _problems(stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:
+def _route_problems(networks: Mapping[str, str], stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:
+    for network, subnet in networks.items():
+        routes = (route for route in stack.routes() if (route.table, route.network) == ("main", network))
+        route = min(routes, key=lambda route: route.metric, default=None)
+        if route and route.device == "ovn0":
+            yield UnderlayThroughOvn(kernel, subnet, network, route.text)
+
+
+def _nat_problems(stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:
     tables = [table for table in stack.tables("nat") if _MASQUERADE_CHAIN in table.policies]
     if not tables:
         return

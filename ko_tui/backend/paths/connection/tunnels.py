@@ -21,9 +21,14 @@ _ANY_MAC = "0a:00:00:00:00:01"
 _PORTS = {"geneve": ("udp", 6081), "vxlan": ("udp", 4789), "stt": ("tcp", 7471)}
 
 
+def tunnel_port(model: Model, node: str) -> tuple[str, int]:
+    """Return the protocol and the destination port of a node's tunnels."""
+    return _PORTS.get(bridge(model, node).tunnel_type, _PORTS["geneve"])
+
+
 def pass_tunnel(model: Model, header: OuterHeader, sender: str, receiver: str, record: PathRecord) -> None:
     """Pass the outer packet of a tunnel. In userspace, Open vSwitch does not use the kernel's routes and rules."""
-    protocol, port = _PORTS.get(bridge(model, sender).tunnel_type, _PORTS["geneve"])
+    protocol, port = tunnel_port(model, sender)
     packet = KernelPacket(header.src, header.dst, protocol, port, source_port=DEFAULT_SOURCE_PORT)
     near, far = (
         Kernel(Stack(model, node, "", packet.family), f"node/{node}", record, has_nat=False)

@@ -15,18 +15,27 @@ from ko_tui.backend.model.current import current_model, using_model
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.nodes import bridge
+from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.model.ports import known_receiver
 from ko_tui.backend.model.state.services import host_of
-from ko_tui.backend.network.nodes.pinger import PingerProblem
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.nodes.pinger import Isolated, PingerProblem, PodUnreached
 from ko_tui.backend.paths.connection.hosts import prefetch_stacks
 from ko_tui.backend.paths.connection.switches import check_switches
+from ko_tui.backend.paths.connection.tunnels import tunnel_port
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
 from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
-from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, KERNEL_ROUTES, SERVICE_SUMMARY, NextStep
+from ko_tui.backend.paths.diagnosis.model import (
+    BETWEEN_NODES,
+    ENDPOINT_NOTES,
+    KERNEL_ROUTES,
+    SERVICE_SUMMARY,
+    NextStep,
+)
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
-from ko_tui.backend.paths.diagnosis.subject_rules import check_path
+from ko_tui.backend.paths.diagnosis.subject_rules import check_path, packet_path
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.service import endpoints_headline
@@ -70,6 +79,10 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
         examined = trace_without_pingers(cluster, result.plan)
         if examined.works is False:
             return examined
+        if note := read_or(None, loss_between_nodes, result.diagnosis.of_packet.key, examined):
+            step = with_cluster_options(NextStep(note.key, note.next_step), result.model)
+            diagnosis = replace(result.packet_diagnosis.followed_by(note), next_steps=(step,))
+            result = replace(result, packet_diagnosis=diagnosis)
     predicted = replace(result, model=current_model(cluster))
     walks = _walk_endpoints(predicted)
     if predicted.works is None or not _failure_stands(predicted, walks[0]):
@@ -85,6 +98,33 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
 
 def _passes_failing_pinger(result: TraceResult) -> bool:
     return any(isinstance(item, PingerProblem) for item in check_path(result.traced, result.model).problems)
+
+
+def loss_between_nodes(key: str, examined: TraceResult) -> Finding | None:
+    """Return a note on the only unread part of a path on which a pinger has the problem ``key``. Raises UnreadError."""
+    if key not in (Isolated.key, PodUnreached.key) or not examined.is_end_to_end:
+        return None
+    model = examined.model
+    nodes = packet_path(examined.traced, model).tunnel_nodes
+    if len(nodes) != 2:
+        return None
+    protocol, port = tunnel_port(model, nodes[0])
+    near, far = (",".join(bridge(model, node).tunnel_addresses) for node in nodes)
+    title = tr(
+        "Both nodes pass the packet, so the network between them probably drops the tunnel: {protocol} {port} "
+        "between {near} and {far}.",
+        protocol=protocol.upper(),
+        port=port,
+        near=near,
+        far=far,
+    )
+    advice = tr(
+        "Check routes, firewalls and security groups between these addresses. To confirm it while pings run: ko-tui "
+        "follow {source} {address} icmp",
+        source=examined.plan.source.key,
+        address=examined.traced.last_address(),
+    )
+    return replace(warning_note(BETWEEN_NODES, title), next_step=advice)
 
 
 def trace_without_pingers(cluster: Cluster, plan: TracePlan) -> TraceResult:

@@ -48,7 +48,7 @@ from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
     subnet_acl_number,
 )
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
-from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.priorities import acl_use, port_group
@@ -64,7 +64,6 @@ UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", 
 """The keys of causes whose title does not name their object."""
 MAX_AGE = 60.0  # seconds for which objects and labels are cached
 _RULE_NUMBER = regex(r"\.ingress\.allow\.IPv[46]\.(\d+)")  # in the name of an address set
-_NEXT_HOP = regex(r"reg0 = ([0-9a-fA-F.:]+);")
 _ROUTE = regex(r"ip[46]\.(src|dst) == ([0-9a-fA-F.:/]+)")
 
 
@@ -449,13 +448,6 @@ def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str
         return cluster.cache.get(("pod-labels", pod.namespace, pod.name), read_one, max_age=MAX_AGE).value
     # With the inventory, many peers are traced for the same rule, so one list is cheaper.
     return cluster.cache.get("pod-labels", read_all, max_age=MAX_AGE).value.get(pod.uid, {})
-
-
-def chosen_hop(stage: Stage) -> str:
-    """Return the next hop that a route or a router policy sets; "" for other flows."""
-    if stage.name not in ("lr_in_ip_routing", "lr_in_policy"):
-        return ""
-    return next((match[1] for action in stage.actions if (match := _NEXT_HOP.search(action))), "")
 
 
 def _describe_policy_route(stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:

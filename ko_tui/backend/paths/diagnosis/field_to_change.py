@@ -9,10 +9,14 @@ from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.state.controller_flags import SET_FLAG
 from ko_tui.backend.network.objects.subject import kubectl_command
-from ko_tui.backend.paths.diagnosis.cause import chosen_hop
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.route_rules import takes_fallback_route
-from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
+from ko_tui.backend.paths.diagnosis.traced_packet import (
+    WORKLOAD_KINDS,
+    TracedPacket,
+    chosen_hop,
+    translates_destination,
+)
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.model import ExplainedStage

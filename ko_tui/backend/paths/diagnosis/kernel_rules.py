@@ -10,16 +10,58 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import device_to
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.devices import NoJoinAddress
+from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.paths.diagnosis.exit_rules import leaves_ovn
-from ko_tui.backend.paths.diagnosis.subject_rules import check_path
+from ko_tui.backend.paths.diagnosis.subject_rules import check_path, end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict
+
+
+def node_route_problem(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a problem of the route by which a node sends to an underlay subnet."""
+    if trace.source.kind != "node" or not trace.is_direct_request or not _is_routed_by_kernel(trace):
+        return None
+    from ko_tui.backend.network.nodes.kernel import NodeKernel, physical_networks
+
+    if not any(in_networks(trace.packet.ip_dst, network) for network in physical_networks(model)):
+        return None
+    return end_finding(trace, model, [NodeKernel(trace.source.node, trace.source.node)])
+
+
+def needs_other_nic(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet from a pod's first NIC to a port in the VPC of another of its NICs."""
+    source = trace.source
+    address = trace.packet.ip_dst
+    bindings = known_bindings(model)
+    nics = (nic for nic in source.attached if nic.vpc != source.vpc and bindings.routed(nic.lsp, address))
+    nic = next(nics, None)
+    if nic is None or not trace.is_direct_request or in_networks(address, nic.cidr):
+        return None
+    is_unrouted = trace.goes_to_nodes or trace.reason in ("resolve", "no_route")
+    if not is_unrouted or bindings.routed(source.lsp, address) or trace.destination.vpc not in ("", nic.vpc):
+        return None
+    title = tr(
+        "{address} is in VPC {vpc}, but the primary interface of {end} is not. It needs a route through {nic}.",
+        address=address,
+        vpc=nic.vpc,
+        end=source.display_key,
+        nic=nic.short_name,
+    )
+    advice = tr(
+        "Add that route in the guest of a VM, or with the pod's annotation {provider}.kubernetes.io/routes.",
+        provider=nic.provider,
+    )
+    # A plain address may also exist outside of the cluster.
+    return verdict_finding(
+        "other_nic", Verdict.DROPPED if other_vpc(trace, model) else Verdict.UNKNOWN, title, advice
+    )
 
 
 def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Finding | None:

@@ -19,6 +19,7 @@ SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Se
 PATH_UNREAD = "path_unread"  # the key for a packet that passes a subject which could not be checked
 TO_ITSELF = "to_itself"  # the key for a packet that stays in the kernel of its sender
 ENDPOINT_NOTES = frozenset({"random_endpoint", "shown_endpoint", "responding_endpoints"})
+BETWEEN_NODES = "between_nodes"
 KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
 """The keys of findings where the routes of a kernel decide: those of ``facts["place"]`` to ``facts["address"]``."""
 

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import re
+
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.rows import address_set
+from ko_tui.backend.model.state.static_routes import ignored_routes
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.diagnosis.endpoint_rules import other_port, other_vpc
 from ko_tui.backend.paths.diagnosis.exit_rules import is_up_to_nat_outgoing, leaves_ovn, rerouting_policy
 from ko_tui.backend.paths.diagnosis.kernel_rules import may_leave_by_other_nic
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
@@ -99,14 +105,64 @@ def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def router_problem(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report a problem of the policy that reroutes the packet to its own router."""
+    """Report a problem of the route or policy that sends the packet to its own router, or of one that it misses."""
     router = _looping_router(trace, model)
-    policy = rerouting_policy(trace, router) if router else None
-    if policy is None:
+    if (
+        trace.reason == "loopback" and trace.last_route
+    ):  # a router has the MAC address of its own NAT addresses
+        router = trace.last_route.datapath
+    if not router:
         return None
     from ko_tui.backend.network.gateways.routes import LogicalRouter
 
-    return end_finding(trace, model, [LogicalRouter(router, "")], reroute=(policy.priority, policy.match))
+    subjects = [LogicalRouter(router, "")]
+    if policy := rerouting_policy(trace, router):
+        return end_finding(trace, model, subjects, reroute=(policy.priority, policy.match))
+    packet = trace.packet
+    missed = ignored_routes(model.cluster, trace.flows.stages, src=packet.ip_src, dst=packet.ip_dst)
+    return end_finding(trace, model, subjects, next_hops={trace.last_hop, *(route.hop for route in missed)})
+
+
+def diverted_request(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report the route by which a request misses a pod of its own VPC, or of a peered one."""
+    finding = diverting_route(trace, model, trace.destination)
+    if finding is None or not other_port(trace, model):
+        return None
+    return None if other_vpc(trace, model) and not are_peers(trace, model) else finding
+
+
+def diverting_route(trace: TracedPacket, model: Model, end: Endpoint) -> Finding | None:
+    """Return the route or policy whose next hop is another pod than ``end``, which the packet is for."""
+    route = trace.last_route
+    if route is None or not end.lsp or trace.last_address() not in end.ips or trace.goes_to_nodes:
+        return None
+    port = next(iter(trace.outputs), trace.egress_port if trace.reason == "port_security" else "")
+    if port == end.lsp or port not in known_bindings(model).owners(port, trace.last_hop):
+        return None
+    router = route.datapath
+    title = tr(
+        "Route {match} → {hop} on {router} sends it to {port}, not to {end}.",
+        match=re.sub(r"^reg7 == \d+ && ", "", route.stage.match),
+        hop=trace.last_hop,
+        router=router,
+        port=port,
+        end=end.display_key,
+    )
+    advice = tr(
+        "Unless that pod forwards it, narrow the route, or add one to {address} that outranks it: kubectl edit vpc "
+        "{router}",
+        address=trace.last_address(),
+        router=router,
+    )
+    return verdict_finding("diverted", Verdict.DROPPED, title, advice)
+
+
+def are_peers(trace: TracedPacket, model: Model) -> bool:
+    """Return whether the sender's Vpc has a peering with the receiver's."""
+    vpcs = (vpc for vpc in read_or((), model.objects, Vpc) if vpc.name == trace.source.vpc)
+    return any(
+        peering.remote_vpc == trace.destination.vpc for vpc in vpcs for peering in vpc.spec.vpc_peerings
+    )
 
 
 def _looping_router(trace: TracedPacket, model: Model) -> str:
@@ -147,7 +203,7 @@ def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
     source = trace.source
     packet = trace.packet
     group = f"{source.switch}.{source.node}".replace("-", ".")
-    members = None if rerouting_policy(trace, router) else address_set(model, f"{group}_ip{packet.family}")
+    members = None if _matches_policy(trace, router) else address_set(model, f"{group}_ip{packet.family}")
     if members is None:
         hop = trace.unresolved_hop
         advice = text_for("next.own_hop", ip=hop, target=packet.ip_dst, router=router)
@@ -178,6 +234,12 @@ def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
             ),
         )
     return _why_not_in_group(trace, model, router, group)
+
+
+def _matches_policy(trace: TracedPacket, router: str) -> bool:
+    """Return whether a policy decides the way of a packet, so that the one for its node does not matter."""
+    stages = (step.stage for step in trace.flows.stages if step.datapath == router)
+    return any(stage.name == "lr_in_policy" and stage.priority for stage in stages)
 
 
 def _why_not_in_group(trace: TracedPacket, model: Model, router: str, group: str) -> Finding:

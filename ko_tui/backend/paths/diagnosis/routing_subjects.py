@@ -19,6 +19,7 @@ from ko_tui.backend.model.path import Routing
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.diagnosis.route_rules import are_peers
 from ko_tui.backend.paths.diagnosis.service_rules import has_other_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
@@ -34,7 +35,7 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
     """Return the first difference that changes the way of a packet, as a warning with one line of text; or None."""
     if model.cluster.is_past or decision.of_packet.key in _EXPLAINED or not trace.flows.stages:
         return None
-    if decision.of_packet.key == "other_vpc" and not _are_peers(trace, model):
+    if decision.of_packet.key == "other_vpc" and not are_peers(trace, model):
         return None
     routing = _routing(trace, decision)
     suspects = list(_suspects(trace, model, routing))
@@ -50,14 +51,6 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
     finding = min(findings, key=lambda finding: _CAUSES_FIRST.get(finding.facts["kind"], 0))
     title = tr("{name}: {text}.", name=finding.title, text=finding.evidence)
     return replace(finding, severity=Severity.WARNING, title=join(" ", (title, finding.effect)))
-
-
-def _are_peers(trace: TracedPacket, model: Model) -> bool:
-    """Return whether the sender's Vpc has a peering with the receiver's."""
-    vpcs = (vpc for vpc in read_or((), model.objects, Vpc) if vpc.name == trace.source.vpc)
-    return any(
-        peering.remote_vpc == trace.destination.vpc for vpc in vpcs for peering in vpc.spec.vpc_peerings
-    )
 
 
 def _routing(trace: TracedPacket, decision: Diagnosis) -> Routing:

@@ -83,10 +83,13 @@ RULES: tuple[DiagnosisRule, ...] = (
     install_rules.to_proxy,
     service_rules.without_endpoints,
     service_rules.no_load_balancer,
+    kernel_rules.needs_other_nic,
+    route_rules.diverted_request,
     endpoint_rules.other_vpc,
     endpoint_rules.other_port,
     # The packet never enters OVN, so no fault of a node can stop it.
     endpoint_rules.to_itself,
+    kernel_rules.node_route_problem,
     kernel_rules.node_bypasses_ovn,
     # A node on the path does not forward it.
     subject_rules.problems_beyond_flows,

@@ -18,8 +18,10 @@ from ko_tui.ovn.explain.verdict import egress_port, main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
 
 WORKLOAD_KINDS = ("pod", "vm", "attachment")
+_NEXT_HOP = regex(r"reg0 = ([0-9a-fA-F.:]+);")
 _LOAD_BALANCER_STAGES = ("ls_in_lb", "lr_in_dnat")
 
 
@@ -106,6 +108,21 @@ class TracedPacket(Struct, frozen=True, dict=True):
         return next_hop(self.outcome, self.flows.stages)
 
     @cached_property
+    def last_route(self) -> ExplainedStage | None:
+        """The route or policy that gave the packet a next hop in its last router; None for a connected network."""
+        for step in reversed(self.flows.stages):
+            if chosen_hop(step.stage):
+                return step
+            if step.stage.name == "lr_in_ip_routing":
+                break
+        return None
+
+    @property
+    def last_hop(self) -> str:
+        """The next hop of :attr:`last_route`, or ""."""
+        return chosen_hop(self.last_route.stage) if self.last_route else ""
+
+    @cached_property
     def datapaths(self) -> set[str]:
         """The switches and routers on the path."""
         return {stage.datapath for stage in self.flows.stages}
@@ -187,6 +204,13 @@ class TracedPacket(Struct, frozen=True, dict=True):
     def is_ordinary_request(self) -> bool:
         """Whether the packet is a request whose path is that of real traffic: direct, or through its load balancer."""
         return self.is_direct_request or (self.needs_load_balancer and not self.misses_load_balancer)
+
+
+def chosen_hop(stage: Stage) -> str:
+    """Return the next hop that a route or a router policy sets; "" for other flows."""
+    if stage.name not in ("lr_in_ip_routing", "lr_in_policy"):
+        return ""
+    return next((match[1] for action in stage.actions if (match := _NEXT_HOP.search(action))), "")
 
 
 def translates_destination(stage: Stage) -> bool:

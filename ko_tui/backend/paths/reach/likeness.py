@@ -48,7 +48,8 @@ def kinds_of(
             settings(endpoint.node),
         )
         state = conditions.get(endpoint.key), *(address for address in endpoint.ips if address in unusual)
-        when_dropped.append((endpoint.vpc, routes, state))
+        other_vpcs = tuple(nic.vpc for nic in endpoint.attached if nic.vpc != endpoint.vpc)
+        when_dropped.append((endpoint.vpc, other_vpcs, routes, state))
         when_passed.append((when_dropped[-1], settings(endpoint.node), _outside_policies(model, endpoint)))
     return Kinds(list(masks_by_key(when_dropped).values()), list(masks_by_key(when_passed).values()))
 

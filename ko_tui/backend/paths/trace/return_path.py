@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.access.source import Cancel, NotFoundError
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.names.lookup import (
     endpoint_of_port,
@@ -23,6 +24,7 @@ from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
 from ko_tui.backend.paths.diagnosis.model import NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
+from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
 from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
 from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
@@ -66,11 +68,22 @@ def trace_return_path(
     if _waits_for_router_outside(reply, result.plan.source):
         return None
     why = why_reply_is_lost(reply, result)
-    if why and not reply.packet_diagnosis.next_steps:
-        reply = replace(
-            reply, packet_diagnosis=replace(reply.packet_diagnosis, next_steps=(next_step("endpoint"),))
-        )
-    return ReturnPath(reply, why, () if why else _steps_after_reply(result, plan.source))
+    if why:
+        return ReturnPath(_with_steps_for_loss(reply, result.plan.source), why, ())
+    return ReturnPath(reply, why, _steps_after_reply(result, plan.source))
+
+
+def _with_steps_for_loss(reply: TraceResult, sender: Endpoint) -> TraceResult:
+    steps = reply.packet_diagnosis.next_steps or (next_step("endpoint"),)
+    if route := _diverting_route(reply, sender):
+        steps = (with_cluster_options(NextStep(route.key, route.next_step), reply.model),)
+    return replace(reply, packet_diagnosis=replace(reply.packet_diagnosis, next_steps=steps))
+
+
+def _diverting_route(reply: TraceResult, sender: Endpoint) -> Finding | None:
+    """Return the route that takes a reply to another pod, unless it is only used in place of a missing row."""
+    last = reply.parts[-1]
+    return None if last.diagnosis.network_difference else diverting_route(last.traced, last.model, sender)
 
 
 def _plan_traceable_reply(
@@ -136,6 +149,8 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
     explained = reply.whole
     if difference := reply.parts[-1].diagnosis.network_difference:
         return difference.title  # the route that the reply takes instead is not at fault
+    if route := _diverting_route(reply, sender):
+        return route.title
     if not explained.arrives:
         return explained.cause or explained.reason or explained.headline
     if reply.diagnosis.deciding.key in ("rerouted_out", "routed_out"):
