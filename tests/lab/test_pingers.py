@@ -96,9 +96,11 @@ def test_loss_between_the_nodes_is_not_delivered(
         assert pingers.run_round()
     trace = line(changed_lab, "trace", *PING, "--json")
     assert trace.status == 3
-    assert {"pinger.isolated", "between_nodes"} <= {
-        finding["key"] for finding in json.loads(trace.out)["findings"]
-    }
+    assert "pinger.isolated" in [finding["key"] for finding in json.loads(trace.out)["findings"]]
+    changed_lab.wait_for_raft()  # stale databases would be another possible cause
+    until(
+        lambda: '"between_nodes"' in line(changed_lab, "trace", *PING, "--json").out, "the note on the tunnel"
+    )
     until(lambda: not pingers.run_round(), "all pings to pass")
     assert line(changed_lab, "trace", *PING).status == 0
 

@@ -136,7 +136,8 @@ def looping_routes(cluster: Cluster) -> Iterator[LoopingPolicy | LoopingRoute]:
             for hop in sorted(own.keys() & many(policy["nexthops"])):
                 yield LoopingPolicy(name, str(policy["match"]), hop, int(policy["priority"]))
         for route in referenced_rows(routes, router["static_routes"]):
-            prefix, hop = str(route["ip_prefix"]), str(route["nexthop"])
+            prefix = str(route["ip_prefix"])
+            hop = str(route["nexthop"])
             if hop in own and not ("src-ip" in many(route["policy"]) and in_networks(hop, prefix)):
                 yield LoopingRoute(name, prefix, hop, own[hop])
 
