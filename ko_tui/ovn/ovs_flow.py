@@ -64,3 +64,9 @@ def _protocol_field_name(name: str, protocol: str) -> str:
     if protocol == "icmp6":
         return name.replace("icmp_", "icmpv6_")
     return name.replace("tp_", f"{protocol.removesuffix('6')}_")
+
+
+def connection_fields(transport: str, port: int | str) -> str:
+    """Return the conntrack fields of a new, tracked connection for ofproto/trace; "" for a protocol without ports."""
+    number = {"tcp": 6, "udp": 17, "sctp": 132}.get(transport)
+    return f"ct_state=0x21,ct_nw_proto={number},ct_tp_dst={port}" if number else ""

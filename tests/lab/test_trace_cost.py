@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
 import pytest
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
@@ -15,8 +16,9 @@ from ko_tui.backend.access.source import PODS, SERVICES, PodRef
 from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import TraceReport
-from ko_tui.backend.paths.trace import engine, service
+from ko_tui.backend.paths.trace import engine, ovn_trace, service
 from ko_tui.ovn.verdict import Verdict
+from tests.support.folders import FIXTURES
 from tests.support.lab.round_trips import PATIENT, DelayedSource
 from tests.support.lab.running import RunningLab
 
@@ -126,3 +128,20 @@ def test_nodes_beyond_the_limit_make_the_verdict_unknown(
     with command(running_lab) as session:
         deciding = session.report("default/client svc/kube-system/kube-dns udp 53").trace.diagnosis.deciding
     assert deciding.verdict is Verdict.UNKNOWN and deciding.facts["nodes"]
+
+
+def test_the_result_of_an_older_ovn_trace_is_not_used(
+    running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The output is that of ovn-trace 25.03 on a database of 26.09, as on a member that is not upgraded yet."""
+    stderr, _, trace = (FIXTURES / "mixed_versions" / "old.txt").read_text().partition("\n# ")
+    run = ovn_trace.run_on_follower
+    monkeypatch.setattr(
+        ovn_trace,
+        "run_on_follower",
+        lambda *args, **options: replace(run(*args, **options), stdout=f"# {trace}", stderr=stderr),
+    )
+    with command(running_lab) as session:
+        report = session.report("default/client default/server icmp")
+    assert report.ok
+    assert "old_ovn_trace" in keys(report)

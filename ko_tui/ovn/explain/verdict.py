@@ -87,6 +87,8 @@ def headline(
 
 
 def _headline_without_outcome(trace: Trace) -> str:
+    if trace.tool_is_too_old:
+        return tr("No verdict: ovn-trace is older than the database. Use the one from ovn-northd's release.")
     if trace.errors and "not specify ingress port" in trace.errors[0]:
         return tr(
             "No verdict: the datapath does not have the packet's port. Run ovn-trace without the "

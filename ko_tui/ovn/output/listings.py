@@ -209,8 +209,8 @@ class Acl(Struct, frozen=True):
 _ACL = regex(
     r"^\s*(?P<direction>from-lport|to-lport)\s+(?P<priority>\d+) \((?P<match>.*)\) "
     r"(?P<action>allow-related|allow-stateless|allow|drop|reject|pass)\b"
-    r"(?P<logged>.*log\((?:[^)]*?name=(?P<log_name>[^,)]*))?)?(?P<after_lb>.*\[after-lb\])?"
-    r"(?:.*\[tier (?P<tier>\d+)\])?"
+    r"(?=.*\[tier (?P<tier>\d+)\]|)(?=(?:.*(?P<after_lb>\[after-lb\]))?)"
+    r"(?P<logged>.*log\((?:[^)]*?name=(?P<log_name>[^,)]*))?)?"
 )
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from enum import StrEnum
-from itertools import chain
+from itertools import chain, pairwise
 
 from msgspec import Struct, field
 
@@ -52,6 +52,8 @@ _DROP_MESSAGES = {
 }
 _DROP_REASONS = {key: regex(pattern, re.MULTILINE) for key, pattern in _DROP_MESSAGES.items()}
 _COMPLAINT = regex(r"^ *>> *(\S.*)$", re.MULTILINE)
+_DESTINATION = regex(r"\b(?:nw|ipv6)_dst=")
+_NO_CT_PROTOCOL = regex(r"move:NXM_NX_CT_NW_PROTO.*\n.* is now 0$", re.MULTILINE)
 _TUNNEL_TO = regex(r"set_field:([0-9a-fA-F.:]+)->tun_(?:ipv6_)?dst")
 
 
@@ -114,6 +116,21 @@ def parse(text: str) -> OfTrace:
         builder.take(line)
     _judge(trace, text)
     return trace
+
+
+def misses_load_balancer(trace: OfTrace) -> bool:
+    """Return whether a packet to a VIP came to its load balancer without the protocol and port of its connection.
+
+    Since OVN 26.03 these come from conntrack, where ofproto/trace leaves them 0.
+    """
+    for before, after in pairwise(trace.blocks):
+        is_for_vip = any(
+            _DESTINATION.search(rule.match) and any(action.startswith("ct(") for action in rule.actions)
+            for rule in before.rules
+        )
+        if is_for_vip and any(_NO_CT_PROTOCOL.search("\n".join(rule.lines)) for rule in after.rules):
+            return True
+    return False
 
 
 class _Builder:

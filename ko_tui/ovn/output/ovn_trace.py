@@ -81,7 +81,8 @@ def parse(text: str) -> Trace:
         trace.children = read_summary(text, builder)
     else:
         builder.build(text)
-    judge(trace)
+    if not trace.tool_is_too_old:
+        judge(trace)
     return trace
 
 

@@ -136,6 +136,14 @@ class Trace(Struct, dict=True):
     # Flows that ovn-trace could not read, and why.
     skipped: list[tuple[str, str]] = field(default_factory=list)
 
+    @property
+    def tool_is_too_old(self) -> bool:
+        """Whether ovn-trace lacks tables or fields of the actions that ovn-northd wrote. Its path is then wrong."""
+        errors = (error for text, error in self.skipped if text.endswith(";"))
+        return any(
+            "cannot advance beyond table" in error or "expecting field name" in error for error in errors
+        )
+
     @cached_property
     def nodes(self) -> Sequence[tuple[Block | None, TraceNode]]:
         """All nodes, depth first, in printed order, with the block that holds each."""

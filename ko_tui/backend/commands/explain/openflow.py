@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import ClassVar
 
 from msgspec import Struct
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import N_, tr
@@ -23,6 +23,7 @@ from ko_tui.ovn.explain.openflow_tables import openflow_table
 from ko_tui.ovn.output import datapath_flows, dump_flows, ofproto_trace
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfRule, OfTrace, OfVerdict
 from ko_tui.ovn.output.sections import Section
+from ko_tui.ovn.ovs_flow import connection_fields, read_flow
 from ko_tui.ovn.versions import OvnVersion
 
 _HEADLINES = {
@@ -161,16 +162,33 @@ def explain_switch_trace(section: Section, version: OvnVersion | None) -> Explai
     ]
     if not passes and not section.command:
         return None
+    headline = _headline(trace)
+    next_step = _next_step(trace, version)
+    if fields := _missing_connection(trace):
+        trace = replace(trace, verdict=OfVerdict.UNKNOWN, drop_reason="", outputs=[])
+        headline = tr(
+            "No verdict: the trace skips the load balancer, because it lacks the connection's port."
+        )
+        next_step = tr("Add this to the packet, and trace it again: {fields}", fields=fields)
     return ExplainedSwitchTrace(
         verdict=trace.verdict,
-        headline=_headline(trace),
-        next_step=_next_step(trace, version),
+        headline=headline,
+        next_step=next_step,
         outputs=trace.outputs,
         slow_path=trace.slow_path,
         passes=passes,
         version=version,
         trace=trace,
     )
+
+
+def _missing_connection(trace: OfTrace) -> str:
+    """Return the fields without which the trace has missed a load balancer; "" if it has missed none."""
+    if not ofproto_trace.misses_load_balancer(trace):
+        return ""
+    protocol, fields = read_flow(next((block.flow for block in trace.blocks if block.flow), ""))
+    transport = protocol.removesuffix("6")
+    return connection_fields(transport, fields.get(f"{transport}_dst", "PORT"))
 
 
 def lookups_of(trace: OfTrace) -> list[OfRule]:

@@ -39,7 +39,8 @@ from ko_tui.ovn.output.daemon_errors import STUCK, tool_timed_out
 from ko_tui.ovn.output.ofproto_trace import OfTrace, parse
 from ko_tui.ovn.output.sent_packets import SentPacket, sent_packets
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED
-from ko_tui.ovn.packet import Packet, Protocol
+from ko_tui.ovn.ovs_flow import connection_fields
+from ko_tui.ovn.packet import Packet
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import nearest
 
@@ -47,8 +48,6 @@ SECONDS = 30
 NEIGHBOUR_ATTEMPTS = 6  # to repeat a trace while a userspace switch resolves the tunnel's next hop
 NEIGHBOUR_SECONDS = 0.25  # between them
 _CT_STATES = 8  # conntrack lookups for which a state is given
-_NEW_AND_TRACKED = 0x21  # ovs-fields(7), ct_state
-_PROTOCOL_NUMBERS = {Protocol.TCP: 6, Protocol.UDP: 17, Protocol.SCTP: 132}
 _MAX_PASSES = 6  # ends the trace of a packet that loops between nodes
 
 
@@ -258,10 +257,8 @@ def _connection_fields(packet: Packet, logical: ExplainedTrace) -> str:
     It does since OVN 26.03. ofproto/trace leaves them 0 after a lookup, but keeps those of its flow for the first one.
     """
     extracts = any(step.stage.name == "ls_in_ct_extract" and step.stage.priority for step in logical.stages)
-    if not extracts or packet.protocol not in _PROTOCOL_NUMBERS:
-        return ""
-    protocol = _PROTOCOL_NUMBERS[packet.protocol]
-    return f",ct_state={_NEW_AND_TRACKED:#x},ct_nw_proto={protocol},ct_tp_dst={packet.dst_port}"
+    fields = connection_fields(packet.protocol, packet.dst_port)
+    return f",{fields}" if extracts and fields else ""
 
 
 def _after_choice(

@@ -90,6 +90,11 @@ def _trace_in_cluster(
         return _simulate_without_quorum(cluster, real.plan, cancel)
     if known_bindings(model).ports and plan.packet.inport not in known_bindings(model).ports:
         raise sender_port_error(cluster, plan)
+    if simulated is None and parse(real.run.stderr).tool_is_too_old:
+        if copy_error is not None:
+            raise copy_error
+        text = tr("ovn-trace is older than the database, so ko-tui traced the packet.")
+        return _simulate(cluster, plan, cancel).with_notes(last=[warning_note("old_ovn_trace", text)])
     return _with_run(simulated or _explain_output(real, model, cancel, copy_error), real, started)
 
 

@@ -36,8 +36,8 @@ def explain_acls(output: ToolOutput) -> ExplainedState | None:
     acls = parse_acls(output.text)
     if not acls:
         return None
-    allowing = [acl for acl in acls if _allows(acl)]
-    refusing = [acl for acl in acls if not _allows(acl)]
+    allowing = [acl for acl in acls if _effect(acl) == "allow"]
+    refusing = [acl for acl in acls if _effect(acl) == "refuse"]
     rows = [_acl_row(acl) for acl in acls]
     if allowing:
         rows.append(tr("ACLs apply in both directions: one can deny what the other allows."))
@@ -47,13 +47,21 @@ def explain_acls(output: ToolOutput) -> ExplainedState | None:
         allow=len(allowing),
         refuse=len(refusing),
     )
+    if passing := len(acls) - len(allowing) - len(refusing):
+        summary += tr(" Left to the next tier: {count}.", count=passing)
     return ExplainedState(
-        summary, [*_hidden_acls(acls), *_allowed_in_one_direction(allowing, refusing)], rows
+        summary, [*_hidden_acls(acls), *_allowed_in_one_direction(acls, allowing, refusing)], rows
     )
 
 
-def _allows(acl: Acl) -> bool:
-    return acl.action not in ("drop", "reject")
+def _effect(acl: Acl) -> str:
+    """Return allow, refuse or pass."""
+    return "refuse" if acl.action in ("drop", "reject") else acl.action.partition("-")[0]
+
+
+def _rank(acl: Acl) -> tuple[int, int]:
+    """Return a key that is lowest for the ACL that applies first."""
+    return acl.tier, -acl.priority
 
 
 def _acl_table(acl: Acl) -> tuple[str, str, int]:
@@ -62,7 +70,7 @@ def _acl_table(acl: Acl) -> tuple[str, str, int]:
 
 def _hidden_acls(acls: Sequence[Acl]) -> Iterator[str]:
     ordered = sorted(acls, key=lambda acl: (_acl_table(acl), -acl.priority))
-    for acl, earlier in hidden_rules(ordered, table=_acl_table, effect=_allows):
+    for acl, earlier in hidden_rules(ordered, table=_acl_table, effect=_effect):
         if earlier.priority == acl.priority:
             yield tr(
                 "Two ACLs of priority {priority} match the same packets with different actions: "
@@ -79,11 +87,13 @@ def _hidden_acls(acls: Sequence[Acl]) -> Iterator[str]:
             )
 
 
-def _allowed_in_one_direction(allowing: Sequence[Acl], refusing: Sequence[Acl]) -> Iterator[str]:
+def _allowed_in_one_direction(
+    acls: Sequence[Acl], allowing: Sequence[Acl], refusing: Sequence[Acl]
+) -> Iterator[str]:
     """Yield each ACL that refuses, without exception, packets that an ACL of the other direction allows."""
-    highest_allow = {acl.direction: acl.priority for acl in sorted(allowing, key=lambda acl: acl.priority)}
+    exceptions = [acl for acl in acls if _effect(acl) != "refuse"]
     for acl in refusing:
-        if acl.priority <= highest_allow.get(acl.direction, -1):
+        if any(other.direction == acl.direction and _rank(other) <= _rank(acl) for other in exceptions):
             continue
         for other in allowing:
             if other.direction != acl.direction and covers(other.match, acl.match):

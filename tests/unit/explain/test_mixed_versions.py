@@ -1,0 +1,64 @@
+"""Outputs of Debian's OVN 26.09, alone and with parts of 25.03, on one switch with a load balancer and a router."""
+
+from __future__ import annotations
+
+import pytest
+
+from ko_tui.backend.commands.explain.text import explain_text
+from ko_tui.ovn.explain.logs import parse_messages
+from ko_tui.ovn.explain.state.outputs import explain_state
+from ko_tui.ovn.output.listings import parse_acls
+from ko_tui.ovn.output.ofproto_trace import OfVerdict
+from ko_tui.ovn.verdict import Verdict
+from tests.support.folders import FIXTURES
+
+
+def recorded(name: str) -> str:
+    return (FIXTURES / "mixed_versions" / f"{name}.txt").read_text()
+
+
+@pytest.mark.parametrize("name", ["vip", "default"])
+def test_a_switch_trace_to_a_service_needs_the_fields_of_conntrack(name: str) -> None:
+    """Since 26.03, load balancers match conntrack's protocol and port, which ofproto/trace leaves at 0.
+
+    So the router drops the traced packet, or sends it to its default route, while a real one reaches the backend.
+    """
+    (section,) = explain_text(recorded(name)).sections
+    assert section.content.verdict is OfVerdict.UNKNOWN
+    assert "ct_nw_proto=6,ct_tp_dst=80" in section.content.next_step
+
+
+@pytest.mark.parametrize(
+    ("name", "verdict"),
+    [("noroute", OfVerdict.DROPPED), ("pod", OfVerdict.OUTPUT), ("again", OfVerdict.UNFINISHED)],
+)
+def test_other_switch_traces_keep_their_verdict(name: str, verdict: OfVerdict) -> None:
+    """They are for an address without a route, for a pod, and for the Service with the fields of conntrack."""
+    (section,) = explain_text(recorded(name)).sections
+    assert section.content.verdict is verdict
+
+
+def test_northd_cannot_write_to_an_older_schema() -> None:
+    """ovn-northd 26.09 uses table 33, and the schema of 25.03 ends at 32. Every transaction fails."""
+    assert {message.key for message in parse_messages([recorded("northd")]) if message.weight == "bad"} == {
+        "schema_refuses"
+    }
+
+
+def test_an_older_ovn_trace_has_no_verdict() -> None:
+    """ovn-trace 25.03 puts the flows of tables 33 and 34 into table 0, and so drops a packet that is delivered."""
+    trace = explain_text(recorded("old")).sections[-1].content
+    assert trace.verdict is Verdict.UNKNOWN
+    assert trace.trace.tool_is_too_old
+
+
+def test_acl_list_has_the_tier_before_after_lb() -> None:
+    (acl,) = parse_acls("from-lport     5 (udp) pass [tier 1] [after-lb]\n")
+    assert acl.tier == 1
+    assert acl.after_lb
+
+
+def test_pass_is_not_allow() -> None:
+    text = "from-lport     5 (udp) {action} [tier 1]\n  to-lport     5 (udp) drop [tier 1]\n"
+    assert explain_state(text.format(action="allow")).problems
+    assert not explain_state(text.format(action="pass")).problems
