@@ -21,7 +21,9 @@ class Translation(NamedTuple):
     router: str
     logical: str
     external: str
-    is_distributed: bool = False  # the node of the pod applies it, and not the gateway node
+    port: str = (
+        ""  # of a distributed rule: the node of this logical port applies it, and not the gateway node
+    )
 
     def covers(self, endpoint: Endpoint) -> bool:
         """Return whether it translates an address of an endpoint."""
@@ -31,22 +33,24 @@ class Translation(NamedTuple):
 @derived
 def translations(model: Model) -> Mapping[str, tuple[Translation, ...]]:
     """Return the rules by the router port whose network has their external address."""
-    rows = northbound_rows(model, "NAT", "_uuid", "external_ip", "logical_ip", "external_mac")
+    rows = northbound_rows(model, "NAT", "_uuid", "external_ip", "logical_ip", "external_mac", "logical_port")
     nat = {row["_uuid"]: row for row in rows}
     if not nat:
         return {}
     by_port = {}
     for router in northbound_rows(model, "Logical_Router", "name", "nat", "ports"):
-        rules = [
-            Translation(router["name"], row["logical_ip"], row["external_ip"], bool(row["external_mac"]))
-            for row in filter(None, map(nat.get, many(router["nat"])))
-        ]
+        rules = [_translation(router["name"], nat[uuid]) for uuid in many(router["nat"]) if uuid in nat]
         if not rules:
             continue
         for port, networks in _port_networks(model, router):
             if own := tuple(rule for rule in rules if in_networks(rule.external, networks)):
                 by_port[port] = own
     return by_port
+
+
+def _translation(router: str, row: Row) -> Translation:
+    port = row["logical_port"] if row["external_mac"] else None
+    return Translation(router, row["logical_ip"], row["external_ip"], port or "")
 
 
 def _port_networks(model: Model, router: Row) -> Iterator[tuple[str, str]]:
@@ -58,7 +62,17 @@ def _port_networks(model: Model, router: Row) -> Iterator[tuple[str, str]]:
 
 def gateway_translations(model: Model, port: str) -> Sequence[Translation]:
     """Return the rules that the gateway node of a router port applies."""
-    return tuple(rule for rule in translations(model).get(port, ()) if not rule.is_distributed)
+    return tuple(rule for rule in translations(model).get(port, ()) if not rule.port)
+
+
+def floating_ips(model: Model, port: str) -> Mapping[str, str]:
+    """Return the router port of each external address that the node of a logical port translates."""
+    return {
+        rule.external: name
+        for name, rules in translations(model).items()
+        for rule in rules
+        if rule.port == port
+    }
 
 
 def gateway_node(model: Model, port: str) -> str:

@@ -75,6 +75,7 @@ class PacketPath(Struct, frozen=True, kw_only=True):
     sender: str
     end_nodes: tuple[str, str]  # of the source and the destination; "" for an end that is on no node
     destination: str  # the IP address that the sender's kernel routes
+    last_source: str = ""  # its IP address after all translations
     receivers: Sequence[str] = ()  # the ports that the flows deliver it to
     tunnel_nodes: Sequence[str] = ()  # the nodes that it passes, in order, if tunnels connect them
     addresses: Collection[str] = ()  # the IP and MAC addresses by which it and its reply are delivered
@@ -84,6 +85,7 @@ class PacketPath(Struct, frozen=True, kw_only=True):
         None  # the priority and match of the router policy that sets its last next hop
     )
     next_hops: Collection[str] = ()  # of its last static route, and of the unused ones that outrank that
+    route: tuple[str, str] = ("", "")  # the prefix of a route that it takes, and its last destination
     missing_nat: tuple[str, str] | None = (
         None  # the kind and name of the EIP or rule that its gateway pod lacks
     )

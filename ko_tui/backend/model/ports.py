@@ -8,10 +8,9 @@ from functools import partial
 from ko_tui.backend.access.cluster.connection import ROWS_AGE
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint, node_endpoint, pod_endpoints
 from ko_tui.backend.access.kinds.nodes import Node
-from ko_tui.backend.access.kinds.pods import Pod, VirtualMachine
+from ko_tui.backend.access.kinds.pods import Pod, VirtualMachine, VirtualMachineStatus
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import VMIS, ForbiddenError, NotFoundError, NotInSnapshotError
-from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_port, receiver
@@ -126,17 +125,12 @@ def kubelet_failures(model: Model) -> Mapping[str, str]:
 
 
 @fact("VirtualMachineInstance")
-def node_after_migration(model: Model, namespace: str, vm: str) -> str | None:
-    """Return the node of a VM; None if it may be migrating."""
+def vm_status(model: Model, namespace: str, vm: str) -> VirtualMachineStatus | None:
+    """Return the status of a running VM; None if it is not available."""
     try:
-        status = VirtualMachine(model.cluster.source.get(VMIS, namespace, vm)).status
+        return VirtualMachine(model.cluster.source.get(VMIS, namespace, vm)).status
     except (NotFoundError, ForbiddenError, NotInSnapshotError):
         return None  # reading KubeVirt's objects is optional
-    if migration := status.migration_state:
-        ended = migration.end_timestamp
-        if not ended or is_being_applied(model, ended):
-            return None
-    return status.node_name
 
 
 def known_bindings(model: Model) -> PortBindings:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.network.gateways import bfd, bgp, nat, routes, subnet_gateways, vips
+from ko_tui.backend.network.gateways import bfd, bgp, learned_routes, nat, routes, subnet_gateways, vips
 from ko_tui.backend.network.objects import deletions, events, ignored, readiness, references
 from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
 from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints
@@ -22,6 +22,7 @@ __all__ = [
     "held_back",
     "ignored",
     "ip_objects",
+    "learned_routes",
     "load_balancer_pods",
     "lost_endpoints",
     "manifests",

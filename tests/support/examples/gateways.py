@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from ko_tui.backend.network.gateways import bfd, bgp, nat, routes, subnet_gateways, vips
+from ko_tui.backend.network.gateways import bfd, bgp, learned_routes, nat, routes, subnet_gateways, vips
 from ko_tui.backend.network.objects.readiness import NatUnready
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import FIXTURES
@@ -16,6 +16,7 @@ _OUT = "default/server 8.8.8.8 tcp 443"
 _MATCH = (
     "ip4.src == $ovn.default.kube.ovn.worker_ip4"  # of the policy for the pods on the node of default/server
 )
+_ROUTED = "default/server default/dhcp-pod tcp 8080"
 _HOP = "10.0.2.2"
 
 
@@ -121,7 +122,31 @@ def _remove_gateway_nodes(cluster: ChangedCluster) -> None:
         cluster.set_south("Logical_Flow", f"_uuid={flow['_uuid']}", match="0")
 
 
+def learn_route(cluster: ChangedCluster, prefix: str, origin: str = "connected") -> None:
+    """Add a port of another zone, and a route from it without a flow."""
+    switch = ["uuid", cluster.south_row("Port_Binding", "logical_port=join-ovn-cluster")["datapath"]]
+    cluster.insert_south(
+        "Port_Binding", logical_port="ts-az2", type="remote", datapath=switch, tunnel_key=999
+    )
+    route = {
+        "ip_prefix": prefix,
+        "nexthop": "100.64.0.99",
+        "options": ["map", [["origin", origin]]],
+        "external_ids": ["map", [["ic-learned-route", "1"]]],
+    }
+    cluster.insert("Logical_Router_Static_Route", route, ("Logical_Router", "ovn-cluster", "static_routes"))
+
+
+def _learn_longer_prefix(cluster: ChangedCluster) -> None:
+    learn_route(cluster, "10.17.0.1/24")
+    for flow in cluster.session.database("sb").table("Logical_Flow").containing("ip4.dst == 10.17.0.0/16"):
+        if "ip.ttl--" in flow["actions"]:
+            cluster.set_south("Logical_Flow", f"_uuid={flow['_uuid']}", match="ip4.dst == 10.17.0.0/24")
+
+
 EXAMPLES = [
+    Example(learned_routes.LearnedLocal, "ovn-cluster", partial(learn_route, prefix="10.17.0.1/16"), _ROUTED),
+    Example(learned_routes.Diverted, "ovn-cluster", _learn_longer_prefix, _ROUTED),
     Example(
         routes.NatWithoutGateway,
         "ovn-cluster",

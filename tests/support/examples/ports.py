@@ -26,6 +26,7 @@ _NODE = (f"node//{NODE}", f"node-{NODE}", f"default/server node//{NODE} tcp 22")
 _PODS = (_POD, _SECOND_NIC, _BACKEND)
 _ALL = (*_PODS, _NODE)
 _GATEWAY = "cr-ovn-cluster-external"
+_FROM_FIP = "default/web-0 203.0.113.1 icmp"
 _INSIDE = """2: eth0@if9: <BROADCAST,MULTICAST,UP,LOWER_UP> mtu 1400 state UP
     link/ether {mac} brd ff:ff:ff:ff:ff:ff
     inet {address}/16 scope global eth0
@@ -73,14 +74,34 @@ def _await_activation(cluster: ChangedCluster, port: str) -> None:
     _set(cluster, port, chassis=NONE, additional_chassis=_chassis(cluster, NODE), options=["map", options])
 
 
-def _end_migration(cluster: ChangedCluster) -> None:
-    annotation = {"ovn.kubernetes.io/virtualmachine": "web-1"}
-    cluster.edit_object("Pod", "default/web-1", lambda pod: pod["metadata"]["annotations"].update(annotation))
-    cluster.add_object(
-        "VirtualMachine",
-        {"metadata": {"namespace": "default", "name": "web-1"}, "status": {"nodeName": NODE}},
+def _make_vm(cluster: ChangedCluster, name: str, **status: Any) -> None:
+    annotation = {"ovn.kubernetes.io/virtualmachine": name}
+    cluster.edit_object(
+        "Pod", f"default/{name}", lambda pod: pod["metadata"]["annotations"].update(annotation)
     )
+    cluster.add_object(
+        "VirtualMachine", {"metadata": {"namespace": "default", "name": name}, "status": status}
+    )
+
+
+def _request_two_nodes(cluster: ChangedCluster, **status: Any) -> None:
+    _make_vm(cluster, "web-1", nodeName=NODE, **status)
     _set(cluster, "web-1.default", options=["map", [["requested-chassis", f"{OTHER},{NODE}"]]])
+
+
+def _activate(cluster: ChangedCluster, **status: Any) -> None:
+    """Migrate default/web-0, which has a floating IP, from a node that is not the gateway node."""
+    _make_vm(cluster, "web-0", migrationState={}, **status)
+    _set(cluster, _GATEWAY, chassis=_chassis(cluster, OTHER))
+    old = "kube-ovn-worker"
+    options = ["map", [["requested-chassis", f"{old},{NODE}"], ["additional-chassis-activated", "new"]]]
+    _set(
+        cluster,
+        "web-0.default",
+        chassis=_chassis(cluster, old),
+        additional_chassis=_chassis(cluster, NODE),
+        options=options,
+    )
 
 
 def _fail_mount(cluster: ChangedCluster) -> None:
@@ -154,7 +175,22 @@ EXAMPLES = [
         "default/server default/web-1 tcp 8080",
         "default/web-1",
     ),
-    Example(migration.OnTwoNodes, "default/web-1", _end_migration, pod="default/web-1"),
+    Example(migration.OnTwoNodes, "default/web-1", _request_two_nodes, pod="default/web-1"),
+    Example(migration.Migrating, "default/web-1", partial(_request_two_nodes, migrationState={})),
+    Example(
+        migration.Overdue,
+        "default/web-1",
+        partial(_request_two_nodes, migrationState={"startTimestamp": "2020-01-01T00:00:00Z"}),
+        pod="default/web-1",
+    ),
+    Example(
+        migration.DeadFloatingIp,
+        "default/web-0",
+        partial(_activate, nodeName=NODE),
+        _FROM_FIP,
+        "default/web-0",
+    ),
+    Example(migration.DoubtfulFloatingIp, "default/web-0", _activate, _FROM_FIP, "default/web-0"),
     Example(
         inside.NoDefaultRoute,
         "default/web-1",

@@ -184,7 +184,9 @@ class NetworkAttachmentDefinition(TypedObject, frozen=True):
 
 
 class MigrationState(Part, frozen=True):
+    start_timestamp: str = ""
     end_timestamp: str = ""
+    failed: bool = False
 
 
 class VirtualMachineStatus(Part, frozen=True):

@@ -45,6 +45,7 @@ class PortBinding(Struct, frozen=True, gc=False):
     chassis: str = ""
     copied_to: tuple[str, ...] = ()  # additional chassis, while a VM migrates
     awaits: str = ""  # the packet that activates the port on a VM's new node: rarp, garp or na
+    is_activated: bool = False  # a migrating VM has sent that packet, and its new node still has the port
     network: str = ""  # the physical network of a localnet port
     tag: int = 0  # its VLAN
     any_address: bool = False  # it also gets packets for unknown addresses
@@ -110,6 +111,16 @@ class PortBindings:
         if port is None or port.type != "external" or port.bound:
             return ""
         return self._localnets.get(port.datapath, "")
+
+    @cached_property
+    def activated(self) -> Sequence[str]:
+        """The ports of the migrating VMs that have run on their new nodes."""
+        return [port.name for port in self.ports.values() if port.is_activated]
+
+    @cached_property
+    def has_other_zone(self) -> bool:
+        """Whether ovn-ic has added a port of another availability zone."""
+        return any(port.type == "remote" for port in self.ports.values())
 
     @cached_property
     def networks_needed(self) -> Mapping[str, set[str]]:
@@ -276,7 +287,7 @@ def _bindings(
 
 
 def _with_migration(cluster: Cluster, row: Row) -> Row:
-    """Return the row of a port. For a migrating VM, add its new chassis after the old one, and ``awaits``.
+    """Return the row of a port. For a migrating VM, add its new chassis after the old one, and its activation.
 
     The column ``additional_chassis`` exists only since OVN 22.06, so just these few rows are read with all columns.
     """
@@ -285,9 +296,13 @@ def _with_migration(cluster: Cluster, row: Row) -> Row:
         return row
     full_rows = _rows_of_port(cluster, row["logical_port"], ())
     additional = [chassis for full_row in full_rows for chassis in many(full_row.get("additional_chassis"))]
-    is_active = many(row["chassis"]) or options.get("additional-chassis-activated")
-    awaits = options.get("activation-strategy", "") if additional and not is_active else ""
-    return row | {"chassis": (*many(row["chassis"]), *additional), "awaits": awaits}
+    is_activated = bool(additional and options.get("additional-chassis-activated"))
+    is_blocked = additional and not is_activated and not many(row["chassis"])
+    return row | {
+        "chassis": (*many(row["chassis"]), *additional),
+        "awaits": options.get("activation-strategy", "") if is_blocked else "",
+        "is_activated": is_activated,
+    }
 
 
 def _binding(row: Row, newer_addresses: Mapping[str, tuple[str, ...]]) -> PortBinding:
@@ -306,6 +321,7 @@ def _binding(row: Row, newer_addresses: Mapping[str, tuple[str, ...]]) -> PortBi
         chassis=intern(chassis[0]) if chassis else "",
         copied_to=chassis[1:],
         awaits=row.get("awaits", ""),
+        is_activated=row.get("is_activated", False),
         tag=row["tag"] or 0,
         any_address="unknown" in entries,
         is_down=row.get("up") is False,

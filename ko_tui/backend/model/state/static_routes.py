@@ -13,13 +13,14 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.catalog import text_for
 from ko_tui.ovn.address_columns import is_route_hop
-from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_networks
+from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_network, parse_networks
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
 
 MAX_AGE = 60.0  # seconds
 NODE_PRIORITY = 30000  # of the policies for the addresses of nodes
 POD_GATEWAY_PRIORITY = 29250  # of the policy for a pod with an EIP or its own gateway
+LEARNED_ROUTE_ID = "ic-learned-route"
 LINK_LOCAL = "fe80::/10"  # every port has an address in this network
 _ROUTE_COLUMNS = ("_uuid", "ip_prefix", "nexthop", "output_port", "bfd", "policy", "external_ids")
 _QUERIES = (
@@ -88,6 +89,16 @@ class LoopingRoute(NamedTuple):
     port: str
 
 
+class OverlappingRoute(NamedTuple):
+    """A route from ovn-ic into the network of its router's ``port``. It has a longer prefix, unless it ``is_tie``."""
+
+    router: str
+    prefix: str
+    hop: str
+    port: str
+    is_tie: bool
+
+
 class _Router(NamedTuple):
     """A router and its networks, as comma-separated lists. ``detached_networks`` are on ports that lead nowhere."""
 
@@ -142,6 +153,32 @@ def looping_routes(cluster: Cluster) -> Iterator[LoopingPolicy | LoopingRoute]:
                 yield LoopingRoute(name, prefix, hop, own[hop])
 
 
+def overlapping_routes(cluster: Cluster) -> Iterator[OverlappingRoute]:
+    """Yield the learned routes of the main route table that rank at least as high as a network of their router."""
+    routers, *_, port_rows, _ = (answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE))
+    ports = {row["_uuid"]: row for row in port_rows}
+    learned = {  # with all columns, since older schemas lack route_table
+        row["_uuid"]: row
+        for row in cluster.rows("nb", "Logical_Router_Static_Route", (), max_age=MAX_AGE).value
+        if LEARNED_ROUTE_ID in (row["external_ids"] or {}) and not row.get("route_table")
+    }
+    for router in routers:
+        for route in referenced_rows(learned, router["static_routes"]):
+            yield from _overlaps(router["name"], route, referenced_rows(ports, router["ports"]))
+
+
+def _overlaps(router: str, route: Row, ports: Iterable[Row]) -> Iterator[OverlappingRoute]:
+    prefix = parse_network(route["ip_prefix"])
+    if prefix is None:
+        return
+    is_connected = (route["options"] or {}).get("origin") == "connected"  # a static one loses a tie
+    for port in ports:
+        for network in parse_networks(",".join(many(port["networks"]))):
+            is_tie = is_connected and prefix == network
+            if is_tie or (prefix.prefixlen > network.prefixlen and prefix.network_address in network):
+                yield OverlappingRoute(router, str(prefix), route["nexthop"], port["name"], is_tie)
+
+
 def _router(name: str, ports: Sequence[Row], attached_ports: Container[object]) -> _Router:
     networks = [LINK_LOCAL]
     detached_networks: list[str] = []
@@ -169,7 +206,7 @@ def _why_unused(router: _Router, route: Row, sessions_up: set[str]) -> str:
     if router.lacks_network_for(hop) and not many(route["output_port"]):
         return "network"
     if in_networks(hop, router.detached_networks):
-        return "transit" if "ic-learned-route" in (route["external_ids"] or {}) else "switch"
+        return "transit" if LEARNED_ROUTE_ID in (route["external_ids"] or {}) else "switch"
     return "" if sessions_up.issuperset(many(route["bfd"])) else "bfd"
 
 

@@ -18,6 +18,7 @@ from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.model.state.static_routes import LEARNED_ROUTE_ID
 from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.subnets.rows.differences import EgressRows
 from ko_tui.backend.network.subnets.rows.effects import rewrite_advice
@@ -27,7 +28,7 @@ from ko_tui.backend.network.subnets.rows.expected import (
     stable_objects,
 )
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, router_of
-from ko_tui.backend.network.subnets.rows.unowned import LEARNED_ROUTE_ID, TRANSIT_SWITCH_KEY
+from ko_tui.backend.network.subnets.rows.unowned import TRANSIT_SWITCH_KEY
 from ko_tui.backend.network.writers.egress_gateways import egress_group_name
 from ko_tui.backend.network.writers.topology_rows import ROUTE, ROUTER_PORT, SWITCH, SWITCH_PORT
 from ko_tui.i18n import N_, tr

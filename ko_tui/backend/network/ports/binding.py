@@ -11,7 +11,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nat import Translation, gateway_translations
 from ko_tui.backend.model.nodes import bridge, chassis_table, ports_on_several_nodes
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import binding, kubelet_failures, unbound_port
+from ko_tui.backend.model.ports import binding, kubelet_failures, unbound_port, vm_status
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.port_bindings import PortBinding
 from ko_tui.backend.model.unread import UnreadError, read_or
@@ -204,8 +204,16 @@ def check_node(model: Model, nic: Nic) -> Iterator[Problem]:
         is_node = any(read_or(True, model.object, Node, name) for name in (other, other.partition(".")[0]))
         variant = Misplaced if is_node else ClaimedByStray
         yield OnlyElsewhere(nic, other) if _lacks_interface(model, nic) else variant(nic, other)
-    elif nodes := ports_on_several_nodes(model).get(nic.port):
+    elif (nodes := ports_on_several_nodes(model).get(nic.port)) and not _is_pinned_to_vm(model, nic, port):
         yield Misplaced(nic, next(node for node in nodes if node != nic.node))
+
+
+def _is_pinned_to_vm(model: Model, nic: Nic, port: PortBinding) -> bool:
+    """Return whether only the node of a VM may claim its port. The other pod of a migration ends later."""
+    if not nic.endpoint.vm or not port.hosts:
+        return False
+    status = vm_status(model, nic.endpoint.namespace, nic.endpoint.vm)
+    return (status.node_name if status else nic.node) in port.hosts
 
 
 def is_bound_to(model: Model, port: PortBinding, node: str) -> bool:

@@ -1,15 +1,28 @@
-"""Check what the migration of a VM can leave behind in its port."""
+"""Check the port of a VM during and after a live migration (ovn-nb(5), requested-chassis).
+
+tests/lab/test_migration.py has the real packets of each phase.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import ClassVar
 
+from ko_tui.backend.access.kinds.pods import VirtualMachineStatus
+from ko_tui.backend.model.ages import is_being_applied, is_within
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.ports import binding, node_after_migration
+from ko_tui.backend.model.nat import floating_ips
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.ports import binding, vm_status
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.port_bindings import PortBinding
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_
+from ko_tui.ovn.verdict import Verdict
+
+LONG_MIGRATION = 3600.0  # seconds
 
 
 class NotActivated(PortProblem, frozen=True):
@@ -28,11 +41,79 @@ class NotActivated(PortProblem, frozen=True):
     awaits: str
 
 
-class OnTwoNodes(PortProblem, frozen=True):
-    key = "port.migrated"
+class MigrationProblem(PortProblem, frozen=True):
+    """Both pods of the VM have it, and count once."""
+
     is_central = True
-    verdict = None
+    verdict: ClassVar[Verdict | None] = None
     delay = CONTROLLER_DELAY
+    advice = N_(
+        "Check the migration: kubectl get vmim -A. If it has ended, see the log of kube-ovn-controller, which has to "
+        "assign the port to one node."
+    )
+    vm: str
+    hosts: tuple[str, ...]
+
+    @property
+    def label(self) -> str:
+        return self.vm
+
+
+class Migrating(MigrationProblem, frozen=True):
+    key = "port.migrating"
+    severity = Severity.INFO
+    delay = 0.0
+    title = N_("VM {vm} is migrating")
+    many = N_("{count} VMs are migrating")
+    evidence = "{hosts}"
+    effect = ""
+    advice = ""
+
+    def affects(self, path: PacketPath) -> bool:
+        return False
+
+
+class Unfinished(MigrationProblem, frozen=True):
+    key = Migrating.key
+    title = N_("The migration of VM {vm} has not finished")
+    many = N_("The migrations of {count} VMs have not finished")
+    brief = N_("its migration has not finished")
+    evidence = N_("{hosts}; the old node has released the port")
+    effect = N_("Pods still reach the VM.")
+
+
+class Overdue(Unfinished, frozen=True):
+    evidence = N_("{hosts}; started over an hour ago")
+
+
+class DeadFloatingIp(MigrationProblem, frozen=True):
+    """Only the main chassis, which is the old node, applies a distributed NAT rule."""
+
+    key = "port.migrating_fip"
+    verdict = Verdict.DROPPED
+    is_in_flows = True
+    title = N_("Floating IP {address} of VM {vm} does not work until its migration finishes")
+    many = N_("The floating IPs of {count} VMs do not work until their migrations finish")
+    brief = N_("its migration interrupts its floating IP")
+    evidence = N_("requested-chassis is {hosts}; only the first node translates the address")
+    effect = N_("Pods still reach the VM at its own address.")
+    address: str
+
+    def affects(self, path: PacketPath) -> bool:
+        return not path.is_filtered and self.address in (path.destination, path.last_source)
+
+
+class DoubtfulFloatingIp(DeadFloatingIp, frozen=True):
+    """The port stays activated after a rollback, so only KubeVirt shows where the VM runs."""
+
+    verdict = Verdict.UNKNOWN
+    title = N_("Floating IP {address} of VM {vm} may not work until its migration finishes")
+    many = N_("The floating IPs of {count} VMs may not work until their migrations finish")
+    brief = N_("its migration may interrupt its floating IP")
+
+
+class OnTwoNodes(MigrationProblem, frozen=True):
+    key = "port.migrated"
     title = N_("The port of VM {vm} is assigned to two nodes")
     many = N_("The ports of {count} VMs are assigned to two nodes")
     brief = N_("its port is assigned to two nodes")
@@ -42,9 +123,13 @@ class OnTwoNodes(PortProblem, frozen=True):
         "Bind it to the node where the VM runs: kubectl ko nbctl set Logical_Switch_Port {port} "
         "options:requested-chassis={host}"
     )
-    vm: str
-    hosts: tuple[str, ...]
     host: str
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, DeadFloatingIp)
+
+    def resolves(self, other: Problem) -> bool:
+        return True
 
 
 @Nic.check
@@ -56,5 +141,44 @@ def check_migration(model: Model, nic: Nic) -> Iterator[Problem]:
     vm = nic.endpoint
     if port.awaits:
         yield NotActivated(nic, port.awaits.upper())
-    if vm.vm and (host := node_after_migration(model, vm.namespace, vm.vm)) is not None:
-        yield OnTwoNodes(nic, f"{vm.namespace}/{vm.vm}", port.hosts, host)
+    if not vm.vm:
+        return
+    status = vm_status(model, vm.namespace, vm.vm)
+    name = f"{vm.namespace}/{vm.vm}"
+    if port.is_activated:
+        for address, router_port in floating_ips(model, nic.port).items():
+            if variant := _floating_ip_problem(port, binding(model, f"cr-{router_port}"), status):
+                yield variant(nic, name, port.hosts, address)
+    if status and _has_ended(model, status):
+        yield OnTwoNodes(nic, name, port.hosts, status.node_name)
+    elif not port.awaits:
+        yield _progress(model, port, status)(nic, name, port.hosts)
+
+
+def _has_ended(model: Model, status: VirtualMachineStatus) -> bool:
+    state = status.migration_state
+    return state is None or (bool(state.end_timestamp) and not is_being_applied(model, state.end_timestamp))
+
+
+def _progress(model: Model, port: PortBinding, status: VirtualMachineStatus | None) -> type[MigrationProblem]:
+    if port.is_activated and not port.copied_to:
+        return Unfinished
+    state = status.migration_state if status else None
+    started = state.start_timestamp if state and not state.end_timestamp else ""
+    return Overdue if started and not is_within(model, started, LONG_MIGRATION) else Migrating
+
+
+def _floating_ip_problem(
+    port: PortBinding, gateway: PortBinding | None, status: VirtualMachineStatus | None
+) -> type[DeadFloatingIp] | None:
+    """Return the problem of an activated port. An old node that is also the gateway node still translates."""
+    if gateway is None:  # only a router with a gateway port distributes its rules
+        return None
+    if not port.copied_to:
+        return DeadFloatingIp
+    if gateway.chassis == port.chassis:
+        return None
+    if status and status.node_name in port.hosts[1:]:
+        return DeadFloatingIp
+    is_rolled_back = status and status.migration_state and status.migration_state.failed
+    return None if is_rolled_back else DoubtfulFloatingIp

@@ -197,6 +197,8 @@ def _advice(trace: DatapathTrace) -> str:
 
 def _is_certain(leg: TraceResult, trace: DatapathTrace) -> bool:
     """Return whether another end is a fault, and not a result of the NAT that ofproto/trace cannot repeat."""
+    if leg.has_migrating_end and trace.passes[-1].end != "delivered":
+        return False
     last = trace.passes[-1]
     if last.end not in ("dropped", "delivered", "tunnel", "controller"):
         return False

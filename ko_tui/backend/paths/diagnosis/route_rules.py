@@ -123,6 +123,24 @@ def router_problem(trace: TracedPacket, model: Model) -> Finding | None:
     return end_finding(trace, model, subjects, next_hops={trace.last_hop, *(route.hop for route in missed)})
 
 
+def learned_route(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a route from another zone that takes a packet for a local subnet, or that a node may use for it."""
+    if trace.flows.verdict is Verdict.DROPPED or not known_bindings(model).has_other_zone:
+        return None
+    from ko_tui.backend.network.gateways.learned_routes import competing_routes
+    from ko_tui.backend.network.gateways.routes import LogicalRouter
+
+    for step in trace.flows.stages:
+        prefix = re.search(r"ip[46]\.dst == ([\da-f.:]+/\d+)", step.stage.match)
+        if step.stage.name != "lr_in_ip_routing" or not prefix or rerouting_policy(trace, step.datapath):
+            continue
+        route = prefix[1], trace.last_address()
+        subjects = [LogicalRouter(step.datapath, "")]
+        if competing_routes(model) and (finding := end_finding(trace, model, subjects, route=route)):
+            return finding
+    return None
+
+
 def diverted_request(trace: TracedPacket, model: Model) -> Finding | None:
     """Report the route by which a request misses a pod of its own VPC, or of a peered one."""
     finding = diverting_route(trace, model, trace.destination)

@@ -95,6 +95,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     subject_rules.problems_beyond_flows,
     exit_rules.diverted_from_node,
     node_rules.too_many_recirculations,
+    route_rules.learned_route,
     # OVN passes it on, and something else decides.
     exit_rules.leaves_untranslated,
     endpoint_rules.reply,

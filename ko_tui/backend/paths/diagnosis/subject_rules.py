@@ -12,10 +12,11 @@ from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nat import floating_ips
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import known_bindings, known_receiver, nic_of_port
 from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
@@ -108,7 +109,13 @@ def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:
     if receiver.kind == "service" or trace.reason in ("receiver_disabled", "resolve"):
         receiver = known_receiver(model, receiver, trace.unresolved_hop or trace.last_address())
     nics = {nic.lsp: nic for nic in (_sender(trace, model), receiver) if needs_port(nic)}
-    names = [*nics, *_receivers(trace), _unbound_port(trace), _router_port(trace)]
+    names = [
+        *nics,
+        *_receivers(trace),
+        _unbound_port(trace),
+        _router_port(trace),
+        *_migrating_receivers(trace, model),
+    ]
     for name in filter(None, dict.fromkeys(names)):
         nic = nics.get(name) or _nic_of(name, model)
         yield Nic.of(nic) if nic and needs_port(nic) else Port.named(name)
@@ -148,6 +155,15 @@ def _receivers(trace: TracedPacket) -> Sequence[str]:
     return outputs if len(outputs) == 1 else [port for port in outputs if port == trace.destination.lsp]
 
 
+def _migrating_receivers(trace: TracedPacket, model: Model) -> Sequence[str]:
+    """Return the port of a migrating VM whose floating IP the packet is for. The flows may not lead there."""
+    return [
+        port
+        for port in known_bindings(model).activated
+        if trace.packet.ip_dst in read_or({}, floating_ips, model, port)
+    ]
+
+
 def _unbound_port(trace: TracedPacket) -> str:
     return trace.outcome.port if trace.outcome is not None and trace.reason == UNBOUND else ""
 
@@ -171,6 +187,7 @@ def packet_path(trace: TracedPacket, model: Model) -> PacketPath:
         sender=trace.packet.inport,
         receivers=_receivers(trace),
         destination=trace.packet.ip_dst,
+        last_source=trace.last_address("src"),
         end_nodes=(trace.source.node, _destination_node(trace, model)),
         tunnel_nodes=nodes if is_overlay and len(nodes) > 1 else (),
         addresses={address for _, address in _addresses(trace)},

@@ -12,7 +12,8 @@ from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.model.checks import check_subjects, with_dependencies
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import chassis_of
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.network.gateways.learned_routes import competing_routes
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.ports.subject import Nic, needs_port
@@ -36,6 +37,7 @@ def kinds_of(
     """
     conditions = _conditions(model, endpoints)
     settings = cache(partial(_node_settings, model))
+    contested = {route.router for route in read_or((), competing_routes, model)}
     when_dropped = []
     when_passed = []
     for endpoint in endpoints:
@@ -50,7 +52,10 @@ def kinds_of(
         state = conditions.get(endpoint.key), *(address for address in endpoint.ips if address in unusual)
         other_vpcs = tuple(nic.vpc for nic in endpoint.attached if nic.vpc != endpoint.vpc)
         when_dropped.append((endpoint.vpc, other_vpcs, routes, state))
-        when_passed.append((when_dropped[-1], settings(endpoint.node), _outside_policies(model, endpoint)))
+        switch = endpoint.vpc in contested and endpoint.switch  # only routed packets meet a learned route
+        when_passed.append(
+            (when_dropped[-1], switch, settings(endpoint.node), _outside_policies(model, endpoint))
+        )
     return Kinds(list(masks_by_key(when_dropped).values()), list(masks_by_key(when_passed).values()))
 
 

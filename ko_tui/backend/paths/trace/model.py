@@ -16,6 +16,7 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import warning_note
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.state.services import load_balancer_backends
 from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep, flow_notes
@@ -226,6 +227,14 @@ class TraceResult(Struct, frozen=True, dict=True):
         """Return the one of the ``choices`` that the traced packet goes to; None if it is lost before."""
         address = split_port(self.plan.lb_dst)[0] or self.traced.last_address()
         return next((choice for choice in choices if split_port(choice.address)[0] == address), None)
+
+    @property
+    def has_migrating_end(self) -> bool:
+        """Whether the port of the sender or a receiver is assigned to two nodes, of which one may drop its packets."""
+        ports = map(
+            known_bindings(self.model).ports.get, (self.plan.packet.inport, *self.flows.trace.outputs)
+        )
+        return any(port and len(port.hosts) > 1 for port in ports)
 
     @property
     def parts(self) -> tuple[TraceResult, ...]:

@@ -89,6 +89,9 @@ def trace_datapath(
     source_port = ports.of(source)
     trace = tracer.run(ports, source_port)
     trace = replace(trace, passes=_with_names(cluster, trace.passes, result.explained))
+    if result.has_migrating_end and trace.passes[-1].end != "delivered":
+        note = tr("A VM is migrating: its port is on two nodes, and only one of them has to pass the packet.")
+        return replace(trace, summary=tr("Not compared with the logical trace."), notes=[note, *trace.notes])
     return _compare(trace, result.explained)
 
 

@@ -34,6 +34,7 @@ from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.output.trace_model import REMOTE
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
 
@@ -149,6 +150,9 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
     explained = reply.whole
     if difference := reply.parts[-1].diagnosis.network_difference:
         return difference.title  # the route that the reply takes instead is not at fault
+    last = reply.parts[-1]
+    if last.traced.reason == REMOTE and is_of_problem(problem := last.diagnosis.of_packet):
+        return problem.title if problem.verdict is Verdict.DROPPED else ""  # see ``ReturnPath.doubt``
     if route := _diverting_route(reply, sender):
         return route.title
     if not explained.arrives:

@@ -18,7 +18,7 @@ from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.row_subjects import TableRow, row_subject
-from ko_tui.backend.model.state.static_routes import POD_GATEWAY_PRIORITY
+from ko_tui.backend.model.state.static_routes import LEARNED_ROUTE_ID, POD_GATEWAY_PRIORITY
 from ko_tui.backend.network.difference import Difference, last_change, nbctl_command
 from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.subnets.rows.effects import row_title
@@ -47,7 +47,6 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 
 TRANSIT_SWITCH_KEY = "interconn-ts"  # in other_config
-LEARNED_ROUTE_ID = "ic-learned-route"
 _INTERCONNECTION_PRIORITY = 29500
 _OWNER_IDS = {EGRESS_GATEWAY_ID: "VpcEgressGateway", "subnet": "Subnet", "node": "Node"}
 
