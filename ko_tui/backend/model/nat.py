@@ -65,14 +65,9 @@ def gateway_translations(model: Model, port: str) -> Sequence[Translation]:
     return tuple(rule for rule in translations(model).get(port, ()) if not rule.port)
 
 
-def floating_ips(model: Model, port: str) -> Mapping[str, str]:
-    """Return the router port of each external address that the node of a logical port translates."""
-    return {
-        rule.external: name
-        for name, rules in translations(model).items()
-        for rule in rules
-        if rule.port == port
-    }
+def floating_ips(model: Model, port: str) -> Mapping[Translation, str]:
+    """Return the router port of each rule that the node of a logical port applies."""
+    return {rule: name for name, rules in translations(model).items() for rule in rules if rule.port == port}
 
 
 def gateway_node(model: Model, port: str) -> str:

@@ -98,8 +98,11 @@ class DeadFloatingIp(MigrationProblem, frozen=True):
     evidence = N_("requested-chassis is {hosts}; only the first node translates the address")
     effect = N_("Pods still reach the VM at its own address.")
     address: str
+    internal: str
 
     def affects(self, path: PacketPath) -> bool:
+        if path.exit and path.sender == self.subject.port and path.last_source == self.internal:
+            return True  # without a main chassis, it leaves untranslated
         return not path.is_filtered and self.address in (path.destination, path.last_source)
 
 
@@ -146,9 +149,9 @@ def check_migration(model: Model, nic: Nic) -> Iterator[Problem]:
     status = vm_status(model, vm.namespace, vm.vm)
     name = f"{vm.namespace}/{vm.vm}"
     if port.is_activated:
-        for address, router_port in floating_ips(model, nic.port).items():
+        for rule, router_port in floating_ips(model, nic.port).items():
             if variant := _floating_ip_problem(port, binding(model, f"cr-{router_port}"), status):
-                yield variant(nic, name, port.hosts, address)
+                yield variant(nic, name, port.hosts, rule.external, rule.logical)
     if status and _has_ended(model, status):
         yield OnTwoNodes(nic, name, port.hosts, status.node_name)
     elif not port.awaits:

@@ -160,7 +160,8 @@ def _migrating_receivers(trace: TracedPacket, model: Model) -> Sequence[str]:
     return [
         port
         for port in known_bindings(model).activated
-        if trace.packet.ip_dst in read_or({}, floating_ips, model, port)
+        for rule in read_or((), floating_ips, model, port)
+        if rule.external == trace.packet.ip_dst
     ]
 
 
