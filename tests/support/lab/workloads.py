@@ -187,7 +187,7 @@ def plug_pods(lab: Lab, node: Node, pods: Sequence[Pod] = PODS) -> None:
             continue
         own = lab.netns(p.key)
         lines += _nic(lab, ns, own, veth(p), "eth0", p.mac, p.subnet, p.ips, default=True)
-        ports += _interface(p, veth(p), p.lsp, p.ips, f"{NETNS}/{own}", "ovn")
+        ports += interface_words(p, veth(p), p.lsp, p.ips, f"{NETNS}/{own}", "ovn")
         for nic in p.nics:
             lines += _nic(
                 lab,
@@ -200,7 +200,9 @@ def plug_pods(lab: Lab, node: Node, pods: Sequence[Pod] = PODS) -> None:
                 nic.ips,
                 default=False,
             )
-            ports += _interface(p, veth(p, "net1"), p.nic_lsp(nic), nic.ips, f"{NETNS}/{own}", nic.provider)
+            ports += interface_words(
+                p, veth(p, "net1"), p.nic_lsp(nic), nic.ips, f"{NETNS}/{own}", nic.provider
+            )
     script("\n".join(lines))
     if ports:
         lab.node_place(node.name).run("ovs-vsctl", *ports[1:])
@@ -248,7 +250,9 @@ def _nic(
     return lines
 
 
-def _interface(p: Pod, name: str, lsp: str, ips: tuple[str, ...], netns: str, provider: str) -> list[str]:
+def interface_words(
+    p: Pod, name: str, lsp: str, ips: tuple[str, ...], netns: str, provider: str
+) -> list[str]:
     ids = {
         "iface-id": lsp,
         "vendor": "kube-ovn",

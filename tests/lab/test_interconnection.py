@@ -1,0 +1,72 @@
+"""Routes that real ovn-ic learns for a local subnet. Seen with OVN 23.03 and 26.09; see ovn-nb(5), origin."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.lab.answers import Answers
+from tests.lab.command_line import CommandLine
+from tests.support.lab.other_zone import OtherZone
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import WORKER
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+SERVER = "10.16.0.11"
+NODE = f"node//{WORKER}"
+NEIGHBOR = "default/client"
+
+
+@pytest.fixture(scope="module")
+def zone(changed_lab: RunningLab) -> OtherZone:
+    return OtherZone(changed_lab.cluster)
+
+
+@pytest.fixture
+def answers(changed_lab: RunningLab, line: CommandLine) -> Answers:
+    return Answers(changed_lab, line)
+
+
+def assert_only_routed_packets_have(answers: Answers, key: str, verdict: str) -> None:
+    trace = answers.json("trace", NODE, SERVER, "icmp")
+    assert (trace["verdict"], trace["reason"]) == (verdict, key)
+    assert key in str(answers.json("reach", SERVER, "icmp", "--from", NODE))
+    assert answers.pings(NEIGHBOR, SERVER)
+    assert answers.json("trace", NEIGHBOR, SERVER, "icmp")["verdict"] == "delivered"
+
+
+def test_same_network_is_named_while_it_still_works(zone: OtherZone, answers: Answers) -> None:
+    """With origin=connected, the flow has the local one's match and priority. A running node keeps the local one."""
+    zone.set_gateways("10.16.0.1/16")
+    zone.wait_for_routes("10.16.0.0/16")
+    assert answers.pings(WORKER, SERVER)
+    assert answers.findings("route.", "status") == {"route.learned_local": "warning"}
+    assert not answers.findings("unreachable.api", "status")
+    assert_only_routed_packets_have(answers, "route.learned_local", "unknown")
+
+
+def test_longer_prefix_is_an_outage(zone: OtherZone, answers: Answers) -> None:
+    """It outranks the local subnet at once, also for the router's own replies."""
+    zone.set_gateways("10.16.0.1/24")
+    zone.wait_for_routes("10.16.0.0/24")
+    assert not answers.pings(WORKER, SERVER)
+    assert not answers.pings(NEIGHBOR, "10.16.0.1")
+    assert answers.findings("route.", "status") == {"route.diverted": "critical"}
+    why = {item["key"]: item["title"] for item in answers.json("why", NEIGHBOR)["findings"]}
+    assert "10.16.0.0/24" in why["connection.gateway"]
+    assert_only_routed_packets_have(answers, "route.diverted", "dropped")
+
+
+def test_subnet_on_the_denylist_removes_only_its_routes(zone: OtherZone, answers: Answers) -> None:
+    """Kube-OVN writes this entry for disableInterConnection. The option has two names, depending on the release."""
+    zone.set_gateways("10.16.0.1/16", "10.16.0.2/24", "10.99.0.1/16")
+    zone.wait_for_routes("10.16.0.0/16", "10.16.0.0/24", "10.99.0.0/16")
+    names = ("ic-route-blacklist", "ic-route-denylist")
+    nbctl = answers.lab.cluster.nbctl
+    nbctl("set", "NB_Global", ".", *(f"options:{name}=10.16.0.0/16" for name in names))
+    try:
+        zone.wait_for_routes("10.99.0.0/16")
+        assert answers.pings(WORKER, SERVER)
+        assert not answers.findings("route.", "status")
+    finally:
+        nbctl("remove", "NB_Global", ".", "options", *names)
