@@ -211,7 +211,7 @@ class ApiClient:
             headers.add(name, value.strip(" ").encode().decode("latin-1"))  # UTF-8 on the wire
         request = replace(request, target=self._target_prefix + request.target, headers=headers)
         pool = self._pool_for(identity)
-        # An exec also waits for a kubelet, so its silence is no sign of a stalled API server.
+        # An exec also waits for a kubelet, so its silence does not mean that the API server has stalled.
         with nullcontext() if "Upgrade" in headers else self.stall.waiting():
             try:
                 exchange = send(pool, request, abort)
