@@ -7,7 +7,7 @@ import asyncio
 import gc
 import os
 import signal
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -301,15 +301,17 @@ def run(options: argparse.Namespace) -> int:
     return status
 
 
-def first_mode(start: str, snapshot: str) -> str:
-    """Return the mode to start in: ``start``, unless it needs pods and ``snapshot`` is an OVSDB file.
+def first_mode(start: str, files: Sequence[str]) -> str:
+    """Return the mode to start in: ``start``, unless it needs pods and ``files`` are OVSDB files or their folder.
 
-    A southbound file opens in Flows, and a northbound file in the console.
+    They open in Flows, but a northbound file alone opens in the console.
     """
-    if not snapshot or start not in ("pods", "status"):
+    if not files or start not in ("pods", "status"):
         return start
+    if len(files) > 1 or Path(files[0]).is_dir():
+        return "pipeline"
     try:
-        with Path(snapshot).open("rb") as stream:
+        with Path(files[0]).open("rb") as stream:
             head = stream.read(1 << 16)
     except OSError:
         return start

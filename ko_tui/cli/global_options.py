@@ -79,7 +79,13 @@ COMMON_OPTIONS = (
     GlobalOption("--as", N_("user to impersonate"), "USER", _CLUSTER, attribute="as_user"),
     GlobalOption("--as-group", N_("group to impersonate; may be repeated"), "GROUP", _CLUSTER, repeated=True),
     GlobalOption("--as-uid", N_("UID to impersonate"), "UID", _CLUSTER),
-    GlobalOption("--snapshot", N_("read a snapshot file instead of a live cluster"), "FILE", _CLUSTER),
+    GlobalOption(
+        "--snapshot",
+        N_("read a snapshot, a database file (repeat for both), or their folder"),
+        "FILE",
+        _CLUSTER,
+        repeated=True,
+    ),
     GlobalOption(
         "--history",
         N_("an earlier snapshot, for a longer history; may be repeated"),

@@ -26,6 +26,8 @@ from ko_tui.util.crash_log import crash_log_path
 from tests.support.crash_check import recording_crashes
 from tests.support.odd_values.demo import EditableDemo, run
 
+pytestmark = pytest.mark.sweep
+
 PING = "trace default/client default/server icmp"
 TO_SERVICE = "trace default/client svc/default/web tcp 80"
 

@@ -18,6 +18,8 @@ from tests.support.odd_values.demo import COMMANDS, EditableDemo, run
 from tests.support.odd_values.edits import Edit
 from tests.support.odd_values.search import crashes, for_states
 
+pytestmark = pytest.mark.sweep
+
 TWO_HOPS = FIXTURES / "saved" / "two-next-hops-1.14.kosnap"
 
 
@@ -33,7 +35,6 @@ def assert_no_crash(demo: EditableDemo, command: str, edits: list[Edit]) -> None
 
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("count", [1, pytest.param(18, marks=pytest.mark.slow)])
-@pytest.mark.sweep
 def test_random_states(demo: EditableDemo, command: str, count: int) -> None:
     for_states(demo, command, count, 0, lambda command, edits: assert_no_crash(demo, command, edits))
 

@@ -58,6 +58,7 @@ def _options_of_other(options: SessionOptions) -> SessionOptions:
         options,
         context="" if saved else name,
         snapshot=name if saved else "",
+        more_files=(),
         central_context="",
         central_namespace="",
         continue_in="",
@@ -74,7 +75,7 @@ def _open_one(options: SessionOptions) -> Cluster:
             open_snapshot,
         )  # a live cluster does without it
 
-        return Cluster(open_snapshot(options.snapshot or demo_path()), options)
+        return Cluster(open_snapshot(options.snapshot or demo_path(), *options.more_files), options)
     source = _open_context(options, options.context)
     if central := options.central_context or _configured_central(source.info.label, options.config):
         options = replace(options, central_context=central)

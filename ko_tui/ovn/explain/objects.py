@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Mapping
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from ko_tui.ovn.explain.other_platforms import other_platform_owner
 from ko_tui.ovn.explain.priorities import admin_tier
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS
@@ -144,7 +145,7 @@ def port_group_object(name: str, external_ids: Mapping[str, str] | None = None) 
     parts = name.split(".")
     if len(parts) == 2 and all(parts):
         return ObjectRef("NetworkPolicy", parts[0], namespace=parts[1])
-    return None
+    return other_platform_owner(name, external_ids or {})
 
 
 def address_set_object(name: str) -> ObjectRef | None:

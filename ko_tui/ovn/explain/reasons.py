@@ -10,6 +10,7 @@ from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.labels import verdict_port_label
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.objects import ObjectNames, acl_name_object
+from ko_tui.ovn.explain.other_platforms import SECURITY_GROUP_DROP
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, acl_use, admin_tier, group_rule_priority, port_group
 from ko_tui.ovn.explain.verdict import NEXT_HOP, known_value, packet_at
 from ko_tui.ovn.object_ref import ObjectRef
@@ -93,6 +94,10 @@ def _describe_acl(stage: Stage, switch: str, names: ObjectNames) -> str:
     if acl_use(stage) == "acl_private_subnet":
         return tr("subnet {subnet} is private and does not allow this connection", subnet=switch)
     group = port_group(stage.match)
+    if group == ("in", SECURITY_GROUP_DROP):
+        return tr("no egress rule of the port's security groups allows it")
+    if group == ("out", SECURITY_GROUP_DROP):
+        return tr("no ingress rule of the port's security groups allows it")
     owner = names.for_match(stage.match).known_port_group(group[1]) if group else None
     if owner is not None and (text := _describe_owner(owner, stage)):
         return text

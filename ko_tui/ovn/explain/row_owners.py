@@ -18,6 +18,7 @@ from ko_tui.ovn.explain.objects import (
     port_group_object,
     port_object,
 )
+from ko_tui.ovn.explain.other_platforms import other_platform_owner
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
 from ko_tui.ovn.explain.state.conflicts import is_subnet
 from ko_tui.ovn.object_ref import ObjectRef
@@ -261,7 +262,7 @@ def _labelled_owner(row: NbRow) -> ObjectRef | None:
         if path := external_ids.get(key):
             namespace, _, name = path.rpartition("/")
             return ObjectRef(kind, name, namespace=namespace)
-    return None
+    return other_platform_owner(row.text("name"), external_ids)
 
 
 def _subnet(name: str) -> ObjectRef | None:

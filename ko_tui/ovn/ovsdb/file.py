@@ -37,6 +37,15 @@ def load(path: Path) -> Database:
         ) from None
 
 
+def schema_name(path: Path) -> str:
+    """Return the name of a file's database; "" for another kind of file. Raises DatabaseFileError and OSError."""
+    with path.open("rb") as stream, _reporting_invalid_json(path.name):
+        if not stream.peek().startswith(b"OVSDB "):
+            return ""
+        _, first = next(records(stream, path.name))
+        return msgspec.json.decode(RAW_OBJECT.decode(first).get("name", b'""'), type=str)
+
+
 def load_database(path: str | Path) -> Database:
     """Read a database file, or the southbound database of a saved cluster (.kosnap). Raises DatabaseFileError."""
     import zipfile  # slow to import, and not needed for a live cluster

@@ -23,6 +23,8 @@ from ko_tui.render.endpoint import state_piece, state_rank
 from tests.support.changed_model import changed_model
 from tests.support.saved import ON_MODEL
 
+pytestmark = pytest.mark.sweep
+
 
 def answer(capsys: pytest.CaptureFixture[str], line: str) -> tuple[int, Any]:
     status = main([ON_MODEL, *line.split(), "--json"])

@@ -39,6 +39,8 @@ from ko_tui.render.trace.stages import trace_lines
 from tests.support.changed_model import NO_NODE, Change, changed_model, model_with_early_drop
 from tests.support.saved import MODEL_FILE, uncached
 
+pytestmark = pytest.mark.sweep
+
 GATEWAY = "cr-ovn-cluster-ovn-external"
 
 

@@ -19,6 +19,8 @@ from ko_tui.ovn.verdict import Verdict
 from tests.support.recorded_traces import VERSIONS, asked, runs, simulator
 from tests.support.saved import open_model
 
+pytestmark = pytest.mark.sweep
+
 ICMP = "icmp4 {eth.dst <-> eth.src; };"
 
 

@@ -26,6 +26,8 @@ from tests.support.restore_cases import (
 )
 from tests.unit.restore_model import Killed, member, record, standalone, uuid
 
+pytestmark = pytest.mark.sweep
+
 __all__ = ["no_fsync"]
 
 

@@ -11,6 +11,8 @@ from tests.support.doc_commands import PAGES, DocCommand, doc_commands, run_on_d
 from tests.support.folders import ROOT
 from tests.support.texts import english_templates
 
+pytestmark = pytest.mark.sweep
+
 __all__ = ["run_on_demo"]
 COMMANDS = doc_commands()
 QUICK = doc_commands([ROOT / "README.md", ROOT / "docs/tutorial.md"])

@@ -13,6 +13,8 @@ from ko_tui.ovn.versions import KNOWN, OvnVersion
 from tests.lab.differential.language.generate import Generator
 from tests.lab.differential.language.samples import NOISE, TEMPLATES
 
+pytestmark = pytest.mark.sweep
+
 words = st.sampled_from([*NOISE, *table("26.03"), *TEMPLATES])
 noisy = st.one_of(
     st.text(),

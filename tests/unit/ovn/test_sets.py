@@ -26,6 +26,8 @@ from tests.support.saved import MODEL_FILE
 from tests.support.set_check import SetCheck, Tally
 from tests.support.set_members import Members, hosts_with_outside
 
+pytestmark = pytest.mark.sweep
+
 CLIENT = "client.default"
 SERVER = "10.16.0.11"
 Change = tuple[str, str, Row | None]

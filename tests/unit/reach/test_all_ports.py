@@ -33,6 +33,8 @@ from ko_tui.render.open_ports import opening_ports
 from tests.support.changed_model import NO_NODE, changed_model, model_with_early_drop
 from tests.support.saved import ON_MODEL, open_model, put_in_doubt
 
+pytestmark = pytest.mark.sweep
+
 API = "prod/api-6b9f7"
 ALLOW = "$np1.prod.ingress.allow.IPv4.0"
 

@@ -25,9 +25,9 @@ def test_a_database_file_begins_where_it_has_something_to_show(
 ) -> None:
     file = tmp_path / "saved"
     file.write_bytes(head)
-    assert first_mode(start, str(file)) == place
+    assert first_mode(start, [str(file)]) == place
 
 
 def test_a_file_that_is_not_there_is_told_elsewhere(tmp_path: Path) -> None:
-    assert first_mode("pods", str(tmp_path / "none")) == "pods"
-    assert first_mode("pods", "") == "pods"
+    assert first_mode("pods", [str(tmp_path / "none")]) == "pods"
+    assert first_mode("pods", []) == "pods"

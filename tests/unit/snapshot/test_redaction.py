@@ -37,6 +37,8 @@ from tests.support.replay.steps import settled_states
 from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON
 from tests.unit.outputs.recording import INPUTS
 
+pytestmark = pytest.mark.sweep
+
 SNAPSHOTS = sorted(FOLDER.parent.rglob("*.kosnap"))
 LINES = {name: f"{line} --json" for name, line in WITH_JSON.items()} | TEXT_ONLY
 COSTLY = ("reach-services", "pods", "diagnose", "pods-wide")
@@ -139,7 +141,6 @@ def redacted_demo(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Any]:
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.slow] * (name in COSTLY)) for name in LINES]
 )
-@pytest.mark.sweep
 def test_every_command_gives_the_same_verdicts(
     name: str, redacted_demo: tuple[Path, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:

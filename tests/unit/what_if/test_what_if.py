@@ -32,6 +32,8 @@ from tests.support.changed_model import changed_model, model_with_early_drop
 from tests.support.saved import ON_MODEL
 from tests.support.what_if import GROUP, model, told_of
 
+pytestmark = pytest.mark.sweep
+
 __all__ = ["model"]
 
 

@@ -54,7 +54,8 @@ class SessionOptions(Struct, frozen=True):
     continue_in: str = ""  # context or file of the cluster behind a transit switch
     namespace: str = ""  # of the pods and Services that are named without one
     kube_ovn_namespace: str = ""  # found by labels when empty
-    snapshot: str = ""  # a file: a saved cluster instead of a live one
+    snapshot: str = ""  # a file or folder: a saved cluster instead of a live one
+    more_files: tuple[str, ...] = ()  # of a repeated --snapshot: the other database
     history: tuple[str, ...] = ()  # earlier snapshots of the cluster
     demo: bool = False
     mode: Mode = "read-only"
@@ -106,7 +107,7 @@ class SessionOptions(Struct, frozen=True):
             "--namespace": self.namespace,
             "--snapshot": self.snapshot,
         }
-        words = _as_words(values.items())
+        words = _as_words([*values.items(), *(("--snapshot", file) for file in self.more_files)])
         if self.demo and not self.snapshot:
             words.append("--demo")
         if self.no_cache:
@@ -138,7 +139,8 @@ def session_options(args: argparse.Namespace) -> SessionOptions:
         continue_in=getattr(args, "continue_in", ""),  # of trace and the screen
         namespace="" if args.all_namespaces else args.namespace,
         kube_ovn_namespace=kube_ovn_namespace(args),
-        snapshot=args.snapshot,
+        snapshot=next(iter(args.snapshot), ""),
+        more_files=tuple(args.snapshot[1:]),
         history=tuple(args.history),
         demo=args.demo,
         mode=mode,

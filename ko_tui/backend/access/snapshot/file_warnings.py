@@ -1,4 +1,4 @@
-"""The warnings that go with every answer from a single database file."""
+"""The warnings that go with every answer from a database file."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
-"""A saved cluster as a source: a .kosnap file, or a single database file."""
+"""A saved cluster as a source: a .kosnap file, or database files."""
 
 from __future__ import annotations
 
 import re
 import shutil
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import IO, Any, NoReturn, Unpack
@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.label_selectors import parse_field_selector, parse_label_selector
 from ko_tui.backend.access.kube.shared_fields import NUMEROUS, with_shared_fields
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.access.snapshot.archive import (
     LATEST_CHANGES,
     LOGS,
@@ -27,6 +27,7 @@ from ko_tui.backend.access.snapshot.archive import (
     SavedRun,
     SnapshotError,
 )
+from ko_tui.backend.access.snapshot.database_files import find_database_files
 from ko_tui.backend.access.snapshot.file_warnings import file_warnings, redaction_warnings
 from ko_tui.backend.access.source import (
     ExecOptions,
@@ -45,10 +46,10 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS, Database
 from ko_tui.ovn.ovsdb.file import DEMO, load, read
 from ko_tui.ovn.ovsdb.query import normalize_name
+from ko_tui.ovn.ovsdb.writer import standalone_file
 from ko_tui.util.decoders import json_decoder
 
 _LONG_NAMES = {"nb": "northbound", "sb": "southbound"}
-_SCHEMAS: dict[str, DatabaseName] = {"OVN_Northbound": "nb", "OVN_Southbound": "sb"}
 _READ_VERBS = frozenset({"get", "list", "watch"})
 _RAW_OBJECTS = json_decoder(list[msgspec.Raw])
 _OBJECT = json_decoder(KubeObject)
@@ -59,33 +60,39 @@ def demo_path() -> str:
     return str(DEMO)
 
 
-def open_snapshot(path: str | Path) -> SnapshotSource:
-    """Open a .kosnap file, a backup of the northbound or southbound database, or a server's clustered file.
+def open_snapshot(*names: str | Path) -> SnapshotSource:
+    """Open a .kosnap file, or the northbound and southbound databases: backups, clustered files, or their folder.
 
     Raises SnapshotError or DatabaseFileError. The databases are read on first use.
     """
-    file = Path(path)
-    if file.is_fifo() or file.is_socket():  # opening a FIFO would block
+    paths = [Path(name) for name in names]
+    try:
+        archives = [path for path in paths if _is_archive(path)]
+        if not archives:
+            return SnapshotSource(paths[0], None, find_database_files(paths))
+    except OSError as error:
+        raise SnapshotError(
+            tr("{path} cannot be opened: {reason}.", path=error.filename, reason=error.strerror),
+            tr("Check its name."),
+        ) from None
+    if len(paths) > 1:
+        raise SnapshotError(
+            tr("{name} is a whole cluster, and cannot be combined with other files.", name=archives[0].name),
+            tr("Use --snapshot once. To add an earlier snapshot, use --history."),
+        )
+    return SnapshotSource(paths[0], Archive(paths[0]), {})
+
+
+def _is_archive(path: Path) -> bool:
+    if path.is_fifo() or path.is_socket():  # opening a FIFO would block
         raise SnapshotError(
             tr("{path} is a pipe, but a snapshot must be read more than once.", path=path),
             tr("Write it to a file first."),
         )
-    try:
-        with file.open("rb") as stream:
-            head = stream.read(8)
-    except OSError as error:
-        raise SnapshotError(
-            tr("{path} cannot be opened: {reason}.", path=path, reason=error.strerror),
-            tr("Check its name."),
-        ) from None
-    if head.startswith(b"PK"):
-        return SnapshotSource(file, Archive(file))
-    if head.startswith(b"OVSDB "):
-        return SnapshotSource(file, None)
-    raise SnapshotError(
-        tr("{name} is neither a snapshot nor a database file.", name=file.name),
-        tr("Specify a .kosnap file, a backup of the NB or SB database, or a clustered .db file."),
-    )
+    if path.is_dir():
+        return False
+    with path.open("rb") as stream:
+        return stream.read(2) == b"PK"
 
 
 def _normalize_argv(argv: tuple[str, ...]) -> tuple[str, ...]:
@@ -107,10 +114,12 @@ class SnapshotSource:
     clock_ahead = 0.0
     silent_for = 0.0
 
-    def __init__(self, path: Path, archive: Archive | None) -> None:
+    def __init__(self, path: Path, archive: Archive | None, files: Mapping[DatabaseName, Path]) -> None:
         self.path = path
         self.archive = archive
-        self._warnings = tuple(file_warnings(path)) if archive is None else ()
+        self.files = files  # in place of an archive
+        self._label = " + ".join(file.name for file in files.values()) or path.name
+        self._warnings = tuple(warning for file in files.values() for warning in file_warnings(file))
         self._lock = threading.RLock()
         self._databases: dict[str, Database] = {}
         # Kept as JSON, since decoded objects take several times as much memory.
@@ -126,7 +135,7 @@ class SnapshotSource:
 
     @cached_property
     def info(self) -> SourceInfo:
-        info = SourceInfo("snapshot", self.path.name, cluster=self.path.name, namespace="default")
+        info = SourceInfo("snapshot", self._label, cluster=self._label, namespace="default")
         if self.archive is None:
             return replace(info, warnings=self._warnings)
         saved = self.archive.manifest
@@ -146,64 +155,45 @@ class SnapshotSource:
                 self._databases[name] = self._read_database(name)
             return self._databases[name]
 
-    @property
-    def log_file(self) -> Path | None:
-        """The database file, which contains its own transaction log; None for a .kosnap file."""
-        return self.path if self.archive is None else None
+    def database_file(self, name: DatabaseName) -> Path | None:
+        """Return the file of a database, which contains its log; None in a .kosnap file. Raises NotInSnapshotError."""
+        if self.files and name not in self.files:
+            raise NotInSnapshotError(
+                tr(
+                    "{name} contains {schema}, not the {database} database.",
+                    name=self._label,
+                    schema=SCHEMA[next(iter(self.files))],
+                    database=_LONG_NAMES[name],
+                ),
+                tr("Name one file of each database: --snapshot NB_FILE --snapshot SB_FILE"),
+            )
+        return self.files.get(name)
 
     def copy_database(self, name: DatabaseName, target: IO[bytes]) -> None:
         """Write a database as a file that ovsdb-server(1) serves. Raises NotInSnapshotError."""
+        database = self.database(name)  # raises an error with the reason if it is missing
         if self.archive is None:
-            raise NotInSnapshotError(
-                tr("{name} contains one database, but this command needs both.", name=self.path.name),
-                tr("Specify a snapshot (.kosnap), which contains both."),
-            )
-        self.database(name)  # raises an error with the reason if it is missing
+            target.writelines(standalone_file(database))
+            return
         with self.archive.open(f"db/{name}.db") as stream:
             shutil.copyfileobj(stream, target)
 
-    def sole_database(self) -> DatabaseName:
-        """Return which database a database file holds. Raises SnapshotError for any other schema."""
-        database = load(self.path)
-        name = _SCHEMAS.get(database.name)
-        if name is None:
-            raise SnapshotError(
-                tr(
-                    "{name} contains {schema}, which is not an OVN database.",
-                    name=self.path.name,
-                    schema=database.name,
-                )
-            )
-        with self._lock:
-            self._databases.setdefault(name, database)
-        return name
-
     def _read_database(self, name: DatabaseName) -> Database:
-        if self.archive is None:
-            database = load(self.path)
-            if _SCHEMAS.get(database.name) != name:
-                raise NotInSnapshotError(
-                    tr(
-                        "{name} contains {schema}, not the {database} database.",
-                        name=self.path.name,
-                        schema=database.name,
-                        database=_LONG_NAMES[name],
-                    ),
-                    tr("Specify a snapshot (.kosnap), which contains both."),
-                )
-            return database
+        if file := self.database_file(name):
+            return load(file)
+        assert self.archive is not None
         member = f"db/{name}.db"
         if member not in self.archive.manifest.members:
             raise NotInSnapshotError(
                 tr(
                     "{name} does not contain the {database} database.",
-                    name=self.path.name,
+                    name=self._label,
                     database=_LONG_NAMES[name],
                 ),
                 self._why_missing(self.archive, member),
             )
         with self.archive.open(member) as stream:
-            return read(stream, f"{self.path.name}: {member}")
+            return read(stream, f"{self._label}: {member}")
 
     @property
     def saved_doubts(self) -> Sequence[str]:
@@ -270,7 +260,7 @@ class SnapshotSource:
                     "else, use ko-tui snapshot save FILE."
                 )
             raise NotInSnapshotError(
-                tr("{name} does not contain {plural}.", name=self.path.name, plural=resource.plural), advice
+                tr("{name} does not contain {plural}.", name=self._label, plural=resource.plural), advice
             )
         return kind, self._decoded(kind.member, text.encode())
 
@@ -285,7 +275,7 @@ class SnapshotSource:
             raise SnapshotError(
                 tr(
                     "{name}: {member} is invalid: {error}.",
-                    name=self.path.name,
+                    name=self._label,
                     member=member,
                     error=reason_of(error),
                 )
@@ -302,7 +292,7 @@ class SnapshotSource:
             raise NotInSnapshotError(
                 tr(
                     "{name} does not contain the output of {command} in {pod}.",
-                    name=self.path.name,
+                    name=self._label,
                     command=" ".join(argv[:6]),
                     pod=pod,
                 ),

@@ -116,10 +116,10 @@ def _place_of(model: Model, problem: Problem) -> tuple[str, str] | None:
 
 
 def objects_by_name(model: Model, kind: type[ObjectT]) -> Mapping[str, ObjectT]:
-    """Return the objects of a kind; none if a snapshot lacks it. Raises ClusterError."""
+    """Return the objects of a kind; none if a snapshot lacks it. Raises ClusterError, also if it lacks subnets."""
     try:
         return {item.name: item for item in model.objects(kind)}
     except UnreadError as error:
-        if error.is_not_saved:
+        if error.is_not_saved and kind.kind != "Subnet":
             return {}
         raise error.cause or error from None

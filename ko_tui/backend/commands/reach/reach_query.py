@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.access.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.progress import step
-from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.access.source import SERVICES, Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, Scope, all_ok, connection_argument, option
 from ko_tui.backend.commands.trace.ping_note import note_ping
 from ko_tui.backend.commands.trace.workloads import with_chosen_pods
@@ -216,6 +216,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
         is_target = endpoint_filter(self.to, "" if self.sources else namespace)
         targets = grid_targets(cluster, is_target=is_target, cancel=cancel)
         if not targets:
+            cluster.objects(SERVICES)  # raises the reason if they cannot be read
             raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))
         if not any(map(is_source, filter(has_own_port, cluster.inventory().endpoints))):
             raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))

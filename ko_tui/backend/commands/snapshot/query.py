@@ -116,7 +116,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> SnapshotResult:
         if self.action == "show":
             return self._show(frontend)
-        with closing(open_snapshot(options.snapshot or demo_path())) as source:
+        with closing(open_snapshot(options.snapshot or demo_path(), *options.more_files)) as source:
             if source.archive is None:
                 raise UsageError(
                     tr("{name} is a database file. Only a snapshot can be redacted.", name=source.path.name),
@@ -137,8 +137,13 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             for warning in source.info.warnings:
                 frontend.note(warning.text)
             archive = source.archive
+            if len(source.files) > 1:
+                raise UsageError(
+                    tr("{path} is a folder.", path=self.file),
+                    did_you_mean(shlex.join(["ko-tui", "snapshot", "show", str(source.files["nb"])])),
+                )
             if archive is None:
-                database = source.database(source.sole_database())
+                database = source.database(next(iter(source.files)))
                 rows = {name: len(table) for name, table in sorted(database.tables.items()) if len(table)}
                 return DatabaseContents(source.info.label, database.name, database.version, rows, ok=True)
             for name in archive.manifest.members:

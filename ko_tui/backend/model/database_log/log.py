@@ -52,8 +52,9 @@ def read_database_log(
     """
 
     def read() -> DatabaseLog:
-        if (path := getattr(cluster.source, "log_file", None)) is not None:
-            log = _read_local_file(cluster, database, path)
+        database_file = getattr(cluster.source, "database_file", None)
+        if database_file and (path := database_file(database)):
+            log = _read_local_file(path)
         else:
             log = _read_member_file(cluster, database, limit, cancel)
         for snapshot in sorted(cluster.earlier_snapshots, key=cluster_now, reverse=True):
@@ -93,13 +94,9 @@ def _is_outgrown(cluster: Cluster, database: DatabaseName) -> bool:
     return size != log.value.size and size <= SMALL_MB * 1e6
 
 
-def _read_local_file(cluster: Cluster, database: DatabaseName, path: Path) -> DatabaseLog:
+def _read_local_file(path: Path) -> DatabaseLog:
     with path.open("rb") as stream:
-        history = read_history(stream, path.name)
-    if history.begin.name != SCHEMA[database]:
-        # This raises an error that names the database in the file.
-        cluster.source.database(database)  # type: ignore[attr-defined]
-    return DatabaseLog(history)
+        return DatabaseLog(read_history(stream, path.name))
 
 
 def _read_member_file(

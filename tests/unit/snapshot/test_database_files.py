@@ -1,0 +1,62 @@
+"""The two database files, or their folder, open as one cluster."""
+
+from __future__ import annotations
+
+import shutil
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.snapshot.archive import SnapshotError
+from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
+from ko_tui.cli.entry import main
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Path:
+    with zipfile.ZipFile(demo_path()) as archive:
+        archive.extractall(tmp_path, ["db/nb.db", "db/sb.db"])
+    return tmp_path / "db"
+
+
+@pytest.mark.parametrize("names", [["."], ["nb.db", "sb.db"], ["sb.db", "nb.db"]])
+def test_both_databases_are_read(folder: Path, names: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+    options = [f"--snapshot={folder / name}" for name in names]
+    for query in (["nbctl", "list", "Logical_Switch_Port"], ["sbctl", "list", "Port_Binding"]):
+        assert main([*options, *query]) == 0
+        assert "db-0.prod" in capsys.readouterr().out
+
+
+def test_backups_and_other_files_in_a_folder_are_ignored(folder: Path) -> None:
+    shutil.copy(folder / "nb.db", folder / "nb.db.backup")
+    (folder / "sb.db").rename(folder / "sb.backup")
+    (folder / "notes.db").write_text("text")
+    assert open_snapshot(folder).files == {"nb": folder / "nb.db", "sb": folder / "sb.backup"}
+
+
+def test_two_files_of_one_database_are_refused(folder: Path) -> None:
+    shutil.copy(folder / "nb.db", folder / "other.db")
+    with pytest.raises(SnapshotError, match=r"other\.db"):
+        open_snapshot(folder)
+
+
+def test_a_snapshot_is_not_combined(folder: Path) -> None:
+    with pytest.raises(SnapshotError, match=r"demo\.kosnap"):
+        open_snapshot(folder / "nb.db", demo_path())
+
+
+def test_an_empty_folder_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(SnapshotError):
+        open_snapshot(tmp_path)
+
+
+@pytest.mark.parametrize("command", ["status", "map", "reach"])
+def test_a_command_that_needs_objects_is_unknown(folder: Path, command: str) -> None:
+    assert main([f"--snapshot={folder}", command]) == 3
+
+
+def test_offered_commands_name_both_files() -> None:
+    options = SessionOptions(snapshot="nb.db", more_files=("sb.db",))
+    assert options.command_line("changes") == "ko-tui --snapshot nb.db --snapshot sb.db changes"
