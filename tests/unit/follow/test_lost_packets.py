@@ -603,3 +603,16 @@ def test_the_result_has_the_loss_as_a_finding(session: Cluster, monkeypatch: pyt
         "total": 3,
     }
     assert [point["requests"] for point in result["paths"][0]["points"]] == [3, 3]
+
+
+@pytest.mark.parametrize(("replies_received", "is_lost"), [(30, True), (33, False)])
+def test_a_capture_that_ends_early_is_not_a_loss(
+    session: Cluster, replies_received: int, is_lost: bool
+) -> None:
+    """Seen on an overloaded kernel lab: the client's node received replies that the server's node had not captured."""
+    path = way(session, "default/client default/web-0 icmp", CLIENT, SENT, RECEIVED, SERVER)
+    path.requests = [{(1, n): 84 for n in range(count)} for count in (34, 34, 30, 30)]
+    path.replies = [
+        {(2, n): 84 for n in range(count)} for count in (replies_received, replies_received, 30, 30)
+    ]
+    assert (loss_of(path) is not None) is is_lost

@@ -33,6 +33,7 @@ READY_SECONDS = 15.0  # for all captures to start, or to end
 LATE_SECONDS = 0.5  # for a node to report a packet; four times as long if it is busy
 _TRANSIT_SECONDS = 0.4  # for a packet to reach the next point
 _RETRANSMIT_SECONDS = 2.5  # for a client to retransmit its first packet
+_SPARE_PACKETS = 2  # a better estimate of a node's clock can move the first packets before the start
 
 
 class RoundOptions(Struct, frozen=True):
@@ -146,7 +147,7 @@ class CaptureRound:
         ):
             return False
         # At first every endpoint of a Service needs enough packets; later their total will do.
-        return (sum(counts) if elapsed > IDLE_SECONDS / 2 else min(counts)) >= ENOUGH
+        return (sum(counts) if elapsed > IDLE_SECONDS / 2 else min(counts)) >= ENOUGH + _SPARE_PACKETS
 
     def _wait(self, is_done: Callable[[], bool], seconds: float) -> None:
         """Count and report the packets as they arrive, until ``is_done``, the timeout, or cancellation."""

@@ -66,7 +66,8 @@ def _first_lossy_leg(path: PathCapture, *, is_reply: bool) -> Leg | None:
     for position, index in enumerate(order[:-1]):
         later = order[position + 1 :]
         leg = _leg(path, index, later[0], is_reply, [packets[point] for point in later])
-        if len(leg.missing) > capture_tolerance(len(packets[index])) and not _is_bypassed(leg):
+        is_lossy = len(leg.missing) > capture_tolerance(len(packets[index]))
+        if is_lossy and not _is_bypassed(leg) and not _has_ended_early(leg, later[0]):
             return leg
     return None
 
@@ -112,6 +113,22 @@ def _is_bypassed(leg: Leg) -> bool:
     if leg.is_reply or leg.arrived_sizes or path.refused or path.replies[path.watched[-1]]:
         return False
     return len(path.replies[leg.start_index]) * 2 > len(leg.missing)
+
+
+def _has_ended_early(leg: Leg, end: int) -> bool:
+    """Return whether the capture at the far end of a tunnel stopped before the last packets, as on a busy node.
+
+    It then misses only the last ones, and also the last one that its own node sent back.
+    """
+    path = leg.path
+    if not leg.arrived_sizes or not path.points[leg.start_index].kind == path.points[end].kind == "tunnel":
+        return False
+    forward, backward = (path.replies, path.requests) if leg.is_reply else (path.requests, path.replies)
+    last_sent = list(forward[leg.start_index])[-len(leg.missing) :]
+    if set(last_sent) != leg.missing.keys() or not backward[end]:
+        return False
+    received = backward[leg.start_index]
+    return next(reversed(received), None) in missing_packets(path, received, backward[end])
 
 
 def _loss_on(leg: Leg, evidence: LossEvidence) -> Finding:
