@@ -43,7 +43,7 @@ def schema_name(path: Path) -> str:
         if not stream.peek().startswith(b"OVSDB "):
             return ""
         _, first = next(records(stream, path.name))
-        return msgspec.json.decode(RAW_OBJECT.decode(first).get("name", b'""'), type=str)
+        return str(msgspec.json.decode(RAW_OBJECT.decode(first).get("name", b'""')))
 
 
 def load_database(path: str | Path) -> Database:
