@@ -174,6 +174,14 @@ def _port_group_owner(name: str, external_ids: Mapping[str, str]) -> ObjectRef |
     return named if subnet is None or (named and named.kind == "Subnet") else subnet
 
 
+def _dnat_rule(balancer: NbRow, rows: NbRows) -> ObjectRef | None:
+    """Return the rule that a load balancer of Kube-OVN is named after. One on a switch is for Services."""
+    if balancer.mapping("external_ids").get("vendor") != "kube-ovn":
+        return None
+    is_on_switch = rows.referring("Logical_Switch", "load_balancer", balancer.uuid)
+    return None if is_on_switch else ObjectRef("OvnDnatRule", balancer.text("name"))
+
+
 def _named_owner(row: NbRow, rows: NbRows) -> ObjectRef | None:
     """Return the object that the name or the external_ids of a row stand for."""
     name = row.text("name")
@@ -186,8 +194,7 @@ def _named_owner(row: NbRow, rows: NbRows) -> ObjectRef | None:
         case "Logical_Router_Policy":
             return external_id_object(external_ids, "subnet", "node", "vpc")
         case "Load_Balancer":
-            is_of_kube_ovn = external_ids.get("vendor") == "kube-ovn"
-            return load_balancer_object(name) or (ObjectRef("OvnDnatRule", name) if is_of_kube_ovn else None)
+            return load_balancer_object(name) or _dnat_rule(row, rows)
         case "Port_Group":
             return _with_real_name(_port_group_owner(name, external_ids), rows)
         case "Address_Set":

@@ -31,6 +31,7 @@ class ServiceSpec(Part, frozen=True):
     session_affinity: str = ""
     external_traffic_policy: str = ""
     internal_traffic_policy: str = ""
+    traffic_distribution: str = ""
     publish_not_ready_addresses: bool = False
 
 

@@ -3,27 +3,39 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import ClassVar, NamedTuple
+from typing import ClassVar
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.services import EndpointSlice, Service, SwitchLBRule
-from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
 from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import Difference, DifferenceType, last_change
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, backends_in
-from ko_tui.backend.network.subnets.rows.effects import restart_advice, resync_advice
-from ko_tui.backend.network.subnets.rows.expected import Expectation, is_managed_vpc
-from ko_tui.backend.network.writers.load_balancers import BALANCER, PROTOCOLS, balancer_name
+from ko_tui.backend.network.services.balancers import (
+    VARIABLE,
+    WrittenVip,
+    balanced_vpcs,
+    shared_balancers,
+    unserved_switches,
+    written_vips,
+)
+from ko_tui.backend.network.subnets.rows.effects import restart_advice, resync_advice, row_title
+from ko_tui.backend.network.subnets.rows.expected import Expectation
+from ko_tui.backend.network.subnets.rows.keys import NetworkRowKey, switches_with
+from ko_tui.backend.network.writers.load_balancers import BALANCER, balancer_name, protocol_of
+from ko_tui.backend.network.writers.northbound import VENDOR_IDS
+from ko_tui.backend.network.writers.northbound_draft import has_ids
 from ko_tui.backend.network.writers.service_backends import listed_backends
 from ko_tui.backend.network.writers.services import ServiceVip, owned_addresses, service_vips
+from ko_tui.backend.network.writers.topology_rows import SWITCH
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
@@ -69,6 +81,16 @@ class NoBackendWritten(ServiceRows, frozen=True):
     effect = N_("Connections to this port fail.")
 
 
+class UnservedSwitch(ServiceRows, frozen=True):
+    effect = N_(
+        "OVN does not balance these Services for pods in the subnet. Their connections fail unless "
+        "kube-proxy takes over."
+    )
+
+    def affects(self, path: PacketPath) -> bool:
+        return path.routing is not None and path.routing.source.switch == self.row and super().affects(path)
+
+
 class OldVip(Difference, frozen=True):
     key = "drift.old_vip"
     severity = Severity.INFO
@@ -81,20 +103,8 @@ class OldVip(Difference, frozen=True):
     )
 
 
-class _BalancerUse(NamedTuple):
-    """What a load balancer of a VPC is for."""
-
-    vpc: str
-    protocol: str
-    affinity: bool
-
-
 def _slice_entries(item: EndpointSlice) -> Iterator[tuple[str, str]]:
     yield f"{item.namespace}/{item.labels.get(SERVICE_NAME_LABEL)}", item.key
-
-
-def _vip_entries(row: Row) -> Iterator[tuple[str, tuple[str, str]]]:
-    return ((vip, (row["name"], backends)) for vip, backends in row["vips"].items())
 
 
 def _service_entries(service: Service) -> Iterator[tuple[str, str]]:
@@ -108,47 +118,38 @@ def _service_entries(service: Service) -> Iterator[tuple[str, str]]:
 
 
 _SLICES: Index[str] = Index("EndpointSlice", _slice_entries)
-_VIPS: Index[tuple[str, str]] = Index(BALANCER, _vip_entries, ("name", "vips"))
 _SERVICES: Index[str] = Index("Service", _service_entries)
-
-
-def _vpc_balancers(model: Model) -> Mapping[str, _BalancerUse]:
-    """Return the load balancers of all Vpcs that exist in OVN, by name; none with ``--enable-lb=false``."""
-    work = Expectation(model, Vpc(KubeObject()))
-    vpcs = [
-        vpc.name for vpc in model.objects(Vpc) if work.flags.enable_lb and is_managed_vpc(model, vpc.name)
-    ]
-    uses = (
-        _BalancerUse(vpc, protocol, affinity)
-        for vpc in vpcs
-        for protocol in PROTOCOLS
-        for affinity in (False, True)
-    )
-    by_name = {balancer_name(work, use.vpc, use.protocol, affinity=use.affinity): use for use in uses}
-    return {name: use for name, use in by_name.items() if model.uuid_of(BALANCER, name)}
-
-
-def _balancer_names(model: Model) -> Mapping[_BalancerUse, str]:
-    return {use: name for name, use in model.shared(_vpc_balancers).items()}
 
 
 @ObjectRows.check_kinds(Service)
 def check_service(model: Model, _: Subject, service: Service) -> Iterator[Difference]:
     """Yield the addresses and backends of a Service that differ from its ready endpoints."""
-    if not model.shared(_vpc_balancers) or service.is_terminating:
+    if not model.shared(balanced_vpcs) or service.is_terminating:
         return
     if service.name in _CENTRAL_SERVICES and not is_recorded(model.image_release):
         return
     work = Expectation(model, service)
     slices = _slices_of(model, service)
+    differences: list[Difference] = []
+    has_template = False
     for entry in service_vips(work, service, listed_backends(work, service, slices)):
-        for difference in (*_compare_vip(model, service, entry), *_unmapped(model, service, entry, slices)):
-            advice = resync_advice(
-                "endpointslices", service.namespace, "-l", f"{SERVICE_NAME_LABEL}={service.name}"
-            )
-            # The controller ignores an update of a slice without endpoints.
-            fix = advice if any(backends_in(slices)) else restart_advice(model)
-            yield replace(difference, changed_at=last_change(service, *slices), fix=fix)
+        written = written_vips(model, service.ovn_annotation("vpc"), entry)
+        has_template |= any(VARIABLE in item.backends for item in written)
+        differences += (
+            _compare_vip(model, service, entry, written) if written else _missing_vip(work, service, entry)
+        )
+        differences += _unmapped(model, service, entry, written, slices)
+    if has_template and not differences:
+        raise UnreadError(tr("The backends of template load balancers are not compared."))
+    for difference in differences:
+        fix = difference.fix or _rewrite_advice(model, service, slices)
+        yield replace(difference, changed_at=last_change(service, *slices), fix=fix)
+
+
+def _rewrite_advice(model: Model, service: Service, slices: Sequence[KubeObject]) -> str:
+    if not any(backends_in(slices)):  # the controller ignores an update of such a slice
+        return restart_advice(model)
+    return resync_advice("endpointslices", service.namespace, "-l", f"{SERVICE_NAME_LABEL}={service.name}")
 
 
 def _slices_of(model: Model, service: Service) -> list[KubeObject]:
@@ -157,41 +158,61 @@ def _slices_of(model: Model, service: Service) -> list[KubeObject]:
     ]
 
 
-def _compare_vip(model: Model, service: Service, entry: ServiceVip) -> Iterator[Difference]:
-    """Compare one address and port. Until the controller has recorded the Service's Vpc, that of any will do."""
-    uses = model.shared(_vpc_balancers)
-    vpc = service.ovn_annotation("vpc")
-    present = [
-        (name, backends)
-        for name, backends in model.lookup(_VIPS, entry.vip)
-        if name in uses and uses[name].protocol == entry.protocol and vpc in ("", uses[name].vpc)
-    ]
-    use = _BalancerUse(vpc or model.flags.cluster_router, entry.protocol, service.has_session_affinity)
-    if entry.targets and not present and (name := model.shared(_balancer_names).get(use)):
-        seen = tr("{vip} is not in any load balancer", vip=_title(entry.vip, entry.protocol))
+def _missing_vip(work: Expectation, service: Service, entry: ServiceVip) -> Iterator[Difference]:
+    """Yield an address that is in no load balancer, unless its Vpc reports that the load balancer is missing."""
+    model = work.model
+    vpc = service.ovn_annotation("vpc") or model.flags.cluster_router
+    if not entry.targets or vpc not in model.shared(balanced_vpcs):
+        return
+    name = balancer_name(work, vpc, entry.protocol, affinity=service.has_session_affinity)
+    seen = tr("{vip} is not in any load balancer", vip=_title(entry.vip, entry.protocol))
+    if model.uuid_of(BALANCER, name):
         yield _difference(service, entry, name, "vip", "missing", seen)
-    for name, backends in present:
-        if uses[name].affinity != use.affinity and entry.targets:
+    elif not always_shares_balancers(model.image_release):
+        yield replace(_difference(service, entry, "", "vip", "missing", seen), fix=restart_advice(model))
+
+
+def _compare_vip(
+    model: Model, service: Service, entry: ServiceVip, written: Sequence[WrittenVip]
+) -> Iterator[Difference]:
+    """Compare the affinity, backends and switches of one address and port."""
+    for name, _, has_affinity, backends in written:
+        if has_affinity != service.has_session_affinity and entry.targets:
             seen = tr("{vip} is in load balancer {name}", vip=_title(entry.vip, entry.protocol), name=name)
             yield _difference(service, entry, name, "affinity", "different", seen)
-        yield from _compare_backends(service, entry, name, set(filter(None, backends.split(","))))
+        if VARIABLE not in backends:
+            yield from _compare_backends(service, entry, name, set(filter(None, backends.split(","))))
+    if not entry.targets:
+        return
+    for switch in unserved_switches(model, service.ovn_annotation("vpc"), written):
+        name = written[0].name or written[0].uuid
+        seen = tr("{row} lacks load balancer {name}", row=row_title(NetworkRowKey(SWITCH, switch)), name=name)
+        difference = _difference(service, entry, switch, "switch", "missing", seen)
+        vip = _title(entry.vip, entry.protocol)
+        yield replace(
+            difference, table=SWITCH, column="load_balancer", expected=vip, fix=restart_advice(model)
+        )
 
 
 def _unmapped(
-    model: Model, service: Service, entry: ServiceVip, slices: Sequence[KubeObject]
+    model: Model,
+    service: Service,
+    entry: ServiceVip,
+    written: Sequence[WrittenVip],
+    slices: Sequence[KubeObject],
 ) -> Iterator[Difference]:
     """Yield the pods behind a health check that lack their entry in ``ip_port_mappings``. ovn-northd omits them."""
     if not service.ovn_annotation("switch_lb_vip") or not is_recorded(model.image_release):
         return
     pods = {backend.address for backend in backends_in(slices) if backend.pod and not backend.is_terminating}
-    for name, targets in model.lookup(_VIPS, entry.vip):
-        row = model.named(BALANCER, name, ("health_check", "ip_port_mappings")) or {}
+    for name, balancer, _, targets in written:
+        row = model.row(BALANCER, balancer, ("health_check", "ip_port_mappings")) or {}
         checks = (model.row("Load_Balancer_Health_Check", uuid) for uuid in row.get("health_check", ()))
         if not any(check and check["vip"] == entry.vip for check in checks):
             continue
         unmapped = pods - {address.strip("[]") for address in row["ip_port_mappings"]}
-        written = set(targets.split(",")).intersection(entry.targets)
-        if missing := sorted(target for target in written if host_of(target) in unmapped):
+        present = set(targets.split(",")).intersection(entry.targets)
+        if missing := sorted(target for target in present if host_of(target) in unmapped):
             vip = _title(entry.vip, entry.protocol)
             seen = tr("{vip} has no ip_port_mappings for {backends}", vip=vip, backends=_first(missing))
             difference = _difference(service, entry, name, "some", "missing", seen)
@@ -233,7 +254,7 @@ def _owner(service: Service) -> ObjectRef:
 def _difference(
     service: Service, entry: ServiceVip, balancer: str, case: str, how: DifferenceType, seen: str
 ) -> Difference:
-    problem = NoBackendWritten if case == "none" else ServiceRows
+    problem = {"none": NoBackendWritten, "switch": UnservedSwitch}.get(case, ServiceRows)
     return problem(
         subject=ObjectRows.of(service),
         case=case,
@@ -250,17 +271,25 @@ def _difference(
     )
 
 
-@TableRow.check_table(BALANCER, "name", "vips")
+def _is_for_services(model: Model, row: Row) -> bool:
+    """Return whether the controller writes Services into a load balancer. Those of NAT rules are on no switch."""
+    if row["name"] in model.shared(shared_balancers):
+        return True
+    if always_shares_balancers(model.image_release) or not model.shared(balanced_vpcs):
+        return False
+    return has_ids(row, VENDOR_IDS) and bool(switches_with(model, row["_uuid"]))
+
+
+@TableRow.check_table(BALANCER, "name", "vips", "protocol", "external_ids")
 def check_balancer(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]:
-    """Yield the addresses in a load balancer of a Vpc that are no port of a Service."""
-    use = model.shared(_vpc_balancers).get(row["name"])
-    if use is None:
+    """Yield the addresses in a load balancer for Services that are no port of a Service."""
+    if not _is_for_services(model, row):
         return
     for vip in row["vips"]:
-        if not model.lookup(_SERVICES, f"{vip}/{use.protocol}"):
+        if VARIABLE not in vip and not model.lookup(_SERVICES, f"{vip}/{protocol_of(row)}"):
             keys = sorted(model.lookup(_SERVICES, host_of(vip)))
             item = model.object(Service, keys[0]) if keys else None
-            title = _title(vip, use.protocol)
+            title = _title(vip, protocol_of(row))
             yield OldVip(
                 subject=subject,
                 type="stale" if item else "unowned",
@@ -282,7 +311,7 @@ def check_switch_lb_rule(model: Model, _: Subject, rule: SwitchLBRule) -> Iterat
     if (
         key
         and not rule.metadata.deletion_timestamp
-        and model.shared(_vpc_balancers)
+        and model.shared(balanced_vpcs)
         and not model.object(Service, key)
     ):
         yield ServiceRows(

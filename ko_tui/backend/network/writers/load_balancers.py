@@ -8,8 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.model.releases import always_shares_balancers
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.backend.network.writers.topology_rows import SWITCH
 from ko_tui.ovn.ovsdb.rows import Row
 
 BALANCER = "Load_Balancer"
@@ -33,14 +35,41 @@ def vpc_balancer(work: Reconciliation, vpc: str, protocol: str, *, affinity: boo
     return work.draft.named(BALANCER, balancer_name(work, vpc, protocol, affinity=affinity))
 
 
-def vpc_balancers(work: Reconciliation, vpc: str) -> list[Row]:
-    """Return all load balancers of a VPC."""
-    rows = (
-        vpc_balancer(work, vpc, protocol, affinity=affinity)
+def shared_names(work: Reconciliation, vpc: str) -> list[str]:
+    """Return the names of the load balancers that the Services of a VPC can share."""
+    return [
+        balancer_name(work, vpc, protocol, affinity=affinity)
         for protocol in PROTOCOLS
         for affinity in (False, True)
-    )
-    return [row for row in rows if row is not None]
+    ]
+
+
+def vpc_balancers(work: Reconciliation, vpc: str) -> list[Row]:
+    """Return all load balancers for the Services of a VPC."""
+    shared = (work.draft.named(BALANCER, name) for name in shared_names(work, vpc))
+    return [*filter(None, shared), *unshared_balancers(work, vpc)]
+
+
+def unshared_balancers(work: Reconciliation, vpc: str) -> list[Row]:
+    """Return the other load balancers on the switches of a VPC, if the release can have one for each Service."""
+    if always_shares_balancers(work.release):
+        return []
+    shared = shared_names(work, vpc)
+    switches = filter(None, (work.draft.named(SWITCH, subnet.name) for subnet in work.subnets_of(vpc)))
+    uuids = sorted({uuid for switch in switches for uuid in switch["load_balancer"]})
+    return [row for uuid in uuids if (row := work.draft.get(BALANCER, uuid)) and row["name"] not in shared]
+
+
+def protocol_of(balancer: Row) -> str:
+    """Return the protocol of a load balancer, or OVN's default."""
+    return str(balancer["protocol"] or "tcp")
+
+
+def has_affinity(balancer: Row) -> bool:
+    """Return whether a load balancer sends all connections of a client to one backend."""
+    fields = set(balancer["selection_fields"])
+    is_by_client = bool(fields) and fields <= {"ip_src", "ipv6_src"}
+    return is_by_client or balancer["options"].get("affinity_timeout", "0") != "0"
 
 
 def create_vpc_balancers(work: Reconciliation, vpc: str) -> None:

@@ -5,7 +5,7 @@ Source: Kube-OVN 1.14 to 1.16, pkg/controller/service.go and endpoint_slice.go.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -13,18 +13,23 @@ from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.cluster.label_selectors import format_selector
 from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.services import Service, ServicePort
+from ko_tui.backend.model.releases import always_shares_balancers
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL
 from ko_tui.backend.network.writers.ipam import allocate, chosen_address_note
 from ko_tui.backend.network.writers.load_balancers import (
     PROTOCOLS,
+    has_affinity,
+    protocol_of,
     put_health_check,
     put_port_mappings,
     remove_port_mappings,
     remove_vip,
+    unshared_balancers,
     vpc_balancer,
+    vpc_balancers,
 )
-from ko_tui.backend.network.writers.manifests import ObjectManifest, outside_ovn
+from ko_tui.backend.network.writers.manifests import ObjectManifest, cannot_apply, outside_ovn
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.backend.network.writers.notes import selection_note
 from ko_tui.backend.network.writers.reconciliation import Reconciliation, reconciling
@@ -77,7 +82,12 @@ def put_endpoint_slice(
         key = f"{manifest.namespace}/{manifest.labels.get(SERVICE_NAME_LABEL)}"
         for item in work.objects(Service):
             if item.key == key and has_load_balancers(work):
-                _put_vips(work, item, service_backends(work, item))
+                _put_vips(
+                    work,
+                    item,
+                    service_backends(work, item),
+                    _own_balancers(work, item, owned_addresses(item)),
+                )
 
 
 def delete_endpoint_slice(_: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
@@ -102,31 +112,55 @@ def update_service(
 ) -> None:
     """Remove the addresses that a Service no longer has, and write the others."""
     addresses = {*owned_addresses(old), *owned_addresses(service)}
-    for protocol in PROTOCOLS:
-        wanted = _vips(service, protocol)
-        for affinity in (False, True):
-            balancer = vpc_balancer(work, _recorded_vpc(work, service), protocol, affinity=affinity)
-            if balancer is None:
-                continue
-            for vip in list(balancer["vips"]):
-                is_wanted = affinity == service.has_session_affinity and vip in wanted
-                if host_of(vip) in addresses and not is_wanted:
-                    remove_vip(work, balancer, vip)
+    own = _own_balancers(work, service, addresses)
+    for balancer in vpc_balancers(work, _recorded_vpc(work, service)):
+        wanted = _vips(service, protocol_of(balancer))
+        for vip in list(balancer["vips"]):
+            is_wanted = has_affinity(balancer) == service.has_session_affinity and vip in wanted
+            if host_of(vip) in addresses and not is_wanted:
+                remove_vip(work, balancer, vip)
     _note_selection(work, service, backends)
-    _put_vips(work, service, backends)
+    _put_vips(work, service, backends, own)
+
+
+def _own_balancers(work: Reconciliation, service: Service, addresses: Collection[str]) -> list[Row]:
+    """Return the unshared load balancers with these addresses. Raises UnsupportedChangeError for backends by node."""
+    rows = unshared_balancers(work, _recorded_vpc(work, service))
+    if rows and (service.spec.internal_traffic_policy == "Local" or service.spec.traffic_distribution):
+        raise cannot_apply(work.manifest.title)
+    own = [row for row in rows if any(host_of(vip) in addresses for vip in row["vips"])]
+    if any(row["options"].get(option) == "true" for row in own for option in ("template", "distributed")):
+        raise cannot_apply(work.manifest.title)
+    return own
+
+
+def _balancer_for(
+    work: Reconciliation, service: Service, vpc: str, entry: ServiceVip, own: Sequence[Row]
+) -> Row | None:
+    """Return the load balancer that gets an address. Raises UnsupportedChangeError if the controller may add one."""
+    affinity = service.has_session_affinity
+    fitting = [row for row in own if (protocol_of(row), has_affinity(row)) == (entry.protocol, affinity)]
+    if fitting and vpc == _recorded_vpc(work, service):
+        return max(fitting, key=lambda row: entry.vip in row["vips"])
+    shared = vpc_balancer(work, vpc, entry.protocol, affinity=affinity)
+    if shared is None and not always_shares_balancers(work.release):
+        raise cannot_apply(work.manifest.title)
+    return shared
 
 
 def remove_service(work: Reconciliation, service: Service) -> None:
     """Remove the addresses of a Service from the load balancers of its VPC."""
+    _own_balancers(work, service, owned_addresses(service))  # raises for a template
     for protocol in PROTOCOLS:
         for vip in _vips(service, protocol):
-            _remove_from_both(work, _recorded_vpc(work, service), protocol, vip)
+            _remove_from_all(work, _recorded_vpc(work, service), protocol, vip)
 
 
-def _remove_from_both(work: Reconciliation, vpc: str, protocol: str, vip: str) -> None:
-    for affinity in (False, True):
-        balancer = vpc_balancer(work, vpc, protocol, affinity=affinity)
-        if balancer and work.flags.enable_ovn_lb_prefer_local:
+def _remove_from_all(work: Reconciliation, vpc: str, protocol: str, vip: str) -> None:
+    for balancer in vpc_balancers(work, vpc):
+        if protocol_of(balancer) != protocol:
+            continue
+        if work.flags.enable_ovn_lb_prefer_local:
             remove_port_mappings(balancer, vip)
         remove_vip(work, balancer, vip)
 
@@ -174,12 +208,15 @@ def _location(work: Reconciliation, service: Service, backends: Sequence[Balance
     return vpc, nics[0][1].switch if nics else "ovn-default"
 
 
-def _put_vips(work: Reconciliation, service: Service, backends: Sequence[BalancerTarget]) -> None:
+def _put_vips(
+    work: Reconciliation, service: Service, backends: Sequence[BalancerTarget], own: Sequence[Row]
+) -> None:
     vpc, subnet = _location(work, service, backends)
-    for protocol, vip, targets in service_vips(work, service, backends):
-        balancer = vpc_balancer(work, vpc, protocol, affinity=service.has_session_affinity)
-        if not targets or balancer is None:
-            _remove_from_both(work, vpc, protocol, vip)
+    for entry in service_vips(work, service, backends):
+        protocol, vip, targets = entry
+        balancer = _balancer_for(work, service, vpc, entry, own) if targets else None
+        if balancer is None:
+            _remove_from_all(work, vpc, protocol, vip)
             continue
         if sorted(balancer["vips"].get(vip, "").split(",")) != targets:
             balancer["vips"][vip] = ",".join(targets)

@@ -19,11 +19,12 @@ from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
+from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED, is_recorded
 from ko_tui.backend.network.subnets.rows.keys import (
     COMPARED_TABLES,
     ROUTER_COLUMNS,
     NetworkRowKey,
+    attached_balancers,
     row_name,
 )
 from ko_tui.backend.network.writers.egress_gateways import put_egress_gateway
@@ -130,7 +131,10 @@ class Expectation(Reconciliation):
         self.findings = []
         if self.flags.enable_lb is None:
             name = balancer_name(self, self.flags.cluster_router, "tcp", affinity=False)
-            self.flags = msgspec.structs.replace(self.flags, enable_lb=bool(model.uuid_of(BALANCER, name)))
+            balancers = model.uuid_of(BALANCER, name) or attached_balancers(
+                model, SWITCH, self.flags.default_ls
+            )
+            self.flags = msgspec.structs.replace(self.flags, enable_lb=bool(balancers))
 
     def objects(self, kind: type[ObjectT]) -> Sequence[ObjectT]:
         return stable_objects(self.model, kind)
@@ -190,6 +194,11 @@ def written_rows(model: Model, item: TypedObject) -> ExpectedRows | None:
         [row["name"] for row in work.draft.children(holder, "load_balancer", BALANCER)] if holder else []
     )
     return ExpectedRows(name, rows, balancers, is_complete)
+
+
+def needs_balancers(model: Model, item: TypedObject) -> bool:
+    """Return whether the expected load balancers are certain. For an underlay, that depends on the release."""
+    return is_recorded(model.image_release) or not (isinstance(item, Subnet) and item.spec.vlan)
 
 
 def is_managed_vpc(model: Model, name: str) -> bool:

@@ -134,9 +134,28 @@ def find_rows(model: Model, key: NetworkRowKey) -> list[Row]:
     return [row for uuid in uuids if (row := model.row(key.table, uuid, columns))]
 
 
+def _balancer_references(row: Row) -> Iterator[tuple[str, str]]:
+    return ((uuid, row["name"]) for column in _BALANCER_COLUMNS for uuid in many(row.get(column)))
+
+
+_BALANCER_COLUMNS = ("load_balancer", "load_balancer_group")
+_BALANCER_SWITCHES = Index(SWITCH, _balancer_references, ("name", *_BALANCER_COLUMNS))
+_BALANCER_GROUPS: Index[str] = Index(
+    "Load_Balancer_Group",
+    lambda row: ((uuid, row["_uuid"]) for uuid in row["load_balancer"]),
+    ("load_balancer",),
+)
+
+
+def switches_with(model: Model, balancer: str) -> set[str]:
+    """Return the names of the switches that have the load balancer with a UUID, also through a group."""
+    uuids = (balancer, *model.lookup(_BALANCER_GROUPS, balancer))
+    return {name for uuid in uuids for name in model.lookup(_BALANCER_SWITCHES, uuid)}
+
+
 def attached_balancers(model: Model, table: str, name: str) -> set[str]:
     """Return the UUIDs of the load balancers of a switch or router, including those of its groups."""
-    row = model.named(table, name, ("load_balancer", "load_balancer_group")) or {}
+    row = model.named(table, name, _BALANCER_COLUMNS) or {}
     groups = (model.row("Load_Balancer_Group", uuid) for uuid in many(row.get("load_balancer_group")))
     return {uuid for holder in (row, *groups) if holder for uuid in many(holder["load_balancer"])}
 

@@ -9,12 +9,11 @@ from msgspec.structs import replace
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.nat import Translation
 from ko_tui.backend.model.problem import Subject
-from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.state.northd import vlan_settings
 from ko_tui.backend.model.unread import UnreadError
@@ -32,6 +31,7 @@ from ko_tui.backend.network.subnets.rows.expected import (
     ExpectedRows,
     expected_rows,
     has_several_addresses,
+    needs_balancers,
 )
 from ko_tui.backend.network.subnets.rows.keys import (
     ADDRESS_SET,
@@ -65,6 +65,9 @@ _WRITTEN_ONCE = {
     NAT: ("external_ip", "logical_ip", "logical_port"),
     BALANCER: ("protocol", "vips"),
 }
+_USED_BALANCERS: Index[str] = Index(
+    BALANCER, lambda row: [(row["name"], row["_uuid"])] if row["vips"] else [], ("name", "vips")
+)
 _EGRESS_POLICIES: Index[str] = Index(
     POLICY, lambda row: ((row["external_ids"].get(EGRESS_GATEWAY_ID), row["_uuid"]),), ("external_ids",)
 )
@@ -101,13 +104,19 @@ def check_rows(model: Model, _: Subject, item: TypedObject) -> Iterator[Differen
     for key, rows in expected.rows.items():
         if _is_compared(model, expected, key) and key not in overridden:
             yield from owner.compare_row(key, rows)
-    if is_recorded(model.image_release) or not (isinstance(item, Subnet) and item.spec.vlan):
+    if needs_balancers(model, item):
         yield from owner.compare_balancers()
 
 
 def _is_compared(model: Model, expected: ExpectedRows, key: NetworkRowKey) -> bool:
     """Return whether a row is known to be needed, and its switch or router exists."""
     if key.parent and not model.uuid_of(SWITCH if key.table == SWITCH_PORT else ROUTER, key.parent):
+        return False
+    if (
+        key.table == BALANCER
+        and not expected.rows[key][0]["vips"]
+        and not _is_needed_balancer(model, key.name)
+    ):
         return False
     if key.table not in _BASIC_TABLES and not is_recorded(model.image_release):
         # Whatever its policies look like, an egress gateway has some.
@@ -116,6 +125,13 @@ def _is_compared(model: Model, expected: ExpectedRows, key: NetworkRowKey) -> bo
     if key.table == ADDRESS_SET:
         return any(f"${key.name}" in other.name.split() for other in expected.rows if other.table == POLICY)
     return True
+
+
+def _is_needed_balancer(model: Model, name: str) -> bool:
+    """Return whether a load balancer has addresses, or is certain to get those of the next Service."""
+    if always_shares_balancers(model.image_release):
+        return True
+    return bool(model.lookup(_USED_BALANCERS, name))
 
 
 class _RowOwner:
@@ -200,7 +216,7 @@ class _RowOwner:
         attached = attached_balancers(self._model, table, name)
         for balancer in self._expected.balancers:
             uuid = self._model.uuid_of(BALANCER, balancer)
-            if uuid and uuid not in attached:
+            if uuid and uuid not in attached and _is_needed_balancer(self._model, balancer):
                 seen = tr(
                     "{row} lacks load balancer {name}",
                     row=row_title(NetworkRowKey(table, name)),

@@ -16,7 +16,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
 from ko_tui.backend.model.row_subjects import TableRow, row_subject
 from ko_tui.backend.model.state.static_routes import LEARNED_ROUTE_ID, POD_GATEWAY_PRIORITY
 from ko_tui.backend.network.difference import Difference, last_change, nbctl_command
@@ -35,6 +35,7 @@ from ko_tui.backend.network.subnets.rows.keys import (
     attached_balancers,
     router_of,
     row_name,
+    switches_with,
 )
 from ko_tui.backend.network.writers.egress_gateways import EGRESS_GATEWAY_ID
 from ko_tui.backend.network.writers.load_balancers import BALANCER
@@ -283,9 +284,12 @@ def _extra_balancers(model: Model, kind: str, holder: NetworkRowKey) -> Iterator
             continue
         key = NetworkRowKey(BALANCER, row["name"], holder.name)
         removal = ("ls-lb-del" if kind == "Subnet" else "lr-lb-del", holder.name, uuid)
-        if key._replace(parent="") in model.shared(_wanted_rows, "Vpc") and kind == "Subnet":
+        is_shared = key._replace(parent="") in model.shared(_wanted_rows, "Vpc")
+        if is_shared and kind == "Subnet":
             yield from _left_over(model, key, row, [(kind, holder.name)], removal)
-        elif has_ids(row, VENDOR_IDS) and key._replace(parent="") not in model.shared(_wanted_rows, "Vpc"):
+        elif not always_shares_balancers(model.image_release):
+            continue  # it can be that of a Service
+        elif has_ids(row, VENDOR_IDS) and not is_shared and not switches_with(model, uuid):
             yield from _left_over(model, key, row, [("OvnDnatRule", key.name)], removal)
         else:
             yield _by_hand(key, row)
