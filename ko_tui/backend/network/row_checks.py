@@ -12,7 +12,7 @@ from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import ObjectRows, RowBatch, TableRow, row_subject
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.gateways import rows as gateway_rows
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.written_rows import security_groups
@@ -77,6 +77,8 @@ def pod_subjects(
     """Yield the subjects whose rows can affect the NICs of a pod, and the objects ``blamed`` for its traffic."""
     for nic in nics:
         yield from map(row_subject, ("Pod", "Node", "Subnet"), (nic.pod_key, nic.node, nic.switch))
+        for key in read_or((), service_rows.services_absent_from, model, nic.switch):
+            yield row_subject("Service", key)
     yield from map(_subject_of, blamed)
     yield from RowBatch.of(model, _KINDS_FOR_ANY_POD)
     for kind in _SELECTING_KINDS:

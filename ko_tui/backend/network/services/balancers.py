@@ -9,6 +9,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import always_shares_balancers
 from ko_tui.backend.network.subnets.rows.expected import (
     Expectation,
     expected_rows,
@@ -16,7 +17,7 @@ from ko_tui.backend.network.subnets.rows.expected import (
     needs_balancers,
     stable_objects,
 )
-from ko_tui.backend.network.subnets.rows.keys import switches_with
+from ko_tui.backend.network.subnets.rows.keys import attached_balancers, switches_with
 from ko_tui.backend.network.writers.load_balancers import BALANCER, has_affinity, protocol_of, shared_names
 from ko_tui.backend.network.writers.services import ServiceVip
 from ko_tui.backend.network.writers.topology_rows import SWITCH
@@ -78,6 +79,20 @@ def unserved_switches(model: Model, vpc: str, written: Sequence[WrittenVip]) -> 
     vpcs = {vpc} if vpc else (_vpcs_with(model, written[0]) or {model.flags.cluster_router})
     served = {switch for item in written for switch in switches_with(model, item.uuid)}
     return [name for name in model.shared(_balanced_switches, *sorted(vpcs)) if name not in served]
+
+
+def absent_vips(model: Model, switch: str) -> Iterator[str]:
+    """Yield each ``ADDRESS:PORT`` of the unshared load balancers that only other switches of a switch's Vpc have."""
+    if always_shares_balancers(model.image_release):
+        return
+    switches = model.shared(_balanced_switches, model.shared(_vpcs_of_switches).get(switch, ""))
+    if switch not in switches:
+        return
+    uuids = {uuid for other in switches for uuid in attached_balancers(model, SWITCH, other)}
+    for uuid in sorted(uuids - attached_balancers(model, SWITCH, switch)):
+        row = model.row(BALANCER, uuid, ("name", "vips"))
+        if row and row["name"] not in model.shared(shared_balancers):
+            yield from row["vips"]
 
 
 def _find(model: Model, entry: ServiceVip) -> list[WrittenVip]:

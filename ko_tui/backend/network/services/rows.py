@@ -22,6 +22,7 @@ from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, backend
 from ko_tui.backend.network.services.balancers import (
     VARIABLE,
     WrittenVip,
+    absent_vips,
     balanced_vpcs,
     shared_balancers,
     unserved_switches,
@@ -29,7 +30,7 @@ from ko_tui.backend.network.services.balancers import (
 )
 from ko_tui.backend.network.subnets.rows.effects import restart_advice, resync_advice, row_title
 from ko_tui.backend.network.subnets.rows.expected import Expectation
-from ko_tui.backend.network.subnets.rows.keys import NetworkRowKey, switches_with
+from ko_tui.backend.network.subnets.rows.keys import NetworkRowKey, pods_in, switches_with
 from ko_tui.backend.network.writers.load_balancers import BALANCER, balancer_name, protocol_of
 from ko_tui.backend.network.writers.northbound import VENDOR_IDS
 from ko_tui.backend.network.writers.northbound_draft import has_ids
@@ -87,6 +88,10 @@ class UnservedSwitch(ServiceRows, frozen=True):
         "kube-proxy takes over."
     )
 
+    @property
+    def endpoints(self) -> Sequence[str]:
+        return [*super().endpoints, *self.affected]
+
     def affects(self, path: PacketPath) -> bool:
         return path.routing is not None and path.routing.source.switch == self.row and super().affects(path)
 
@@ -119,6 +124,13 @@ def _service_entries(service: Service) -> Iterator[tuple[str, str]]:
 
 _SLICES: Index[str] = Index("EndpointSlice", _slice_entries)
 _SERVICES: Index[str] = Index("Service", _service_entries)
+
+
+def services_absent_from(model: Model, switch: str) -> list[str]:
+    """Return the keys of the Services whose own load balancer is not on a switch. Raises UnreadError."""
+    return sorted(
+        {key for vip in absent_vips(model, switch) for key in model.lookup(_SERVICES, host_of(vip))}
+    )
 
 
 @ObjectRows.check_kinds(Service)
@@ -182,7 +194,8 @@ def _compare_vip(
             yield _difference(service, entry, name, "affinity", "different", seen)
         if VARIABLE not in backends:
             yield from _compare_backends(service, entry, name, set(filter(None, backends.split(","))))
-    if not entry.targets:
+    internal = (*service.cluster_ips, service.ovn_annotation("switch_lb_vip"))
+    if not entry.targets or host_of(entry.vip) not in internal:  # an external address may be only on a router
         return
     for switch in unserved_switches(model, service.ovn_annotation("vpc"), written):
         name = written[0].name or written[0].uuid
@@ -190,7 +203,12 @@ def _compare_vip(
         difference = _difference(service, entry, switch, "switch", "missing", seen)
         vip = _title(entry.vip, entry.protocol)
         yield replace(
-            difference, table=SWITCH, column="load_balancer", expected=vip, fix=restart_advice(model)
+            difference,
+            table=SWITCH,
+            column="load_balancer",
+            expected=vip,
+            affected=model.shared(pods_in, SWITCH, switch),
+            fix=restart_advice(model),
         )
 
 

@@ -9,6 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.commands.inventory.pod_checks import check_one_pod
 from ko_tui.backend.commands.what_if.writers import WRITERS
 from ko_tui.backend.model import model, releases
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError
@@ -87,6 +88,13 @@ def test_working_services_and_an_unused_empty_balancer_are_not_reported(cluster:
 def test_fault_names_the_service(cluster: ChangedCluster, case: str, change: Change) -> None:
     change(cluster)
     assert differences(cluster) == {("drift.service", case, "shop/web")}
+
+
+def test_pod_depends_on_a_service_that_its_switch_lacks(cluster: ChangedCluster) -> None:
+    detached(SWITCH, "ovn-default", OWN)(cluster)
+    nics = [nic for nic in cluster.session.inventory().endpoints if nic.key == "default/client"]
+    findings = check_one_pod(cluster.session, nics).findings(nics[0])
+    assert "drift.service" in {finding.key for finding in findings}
 
 
 def test_old_port_is_noted(cluster: ChangedCluster) -> None:

@@ -287,7 +287,7 @@ def _extra_balancers(model: Model, kind: str, holder: NetworkRowKey) -> Iterator
         is_shared = key._replace(parent="") in model.shared(_wanted_rows, "Vpc")
         if is_shared and kind == "Subnet":
             yield from _left_over(model, key, row, [(kind, holder.name)], removal)
-        elif not always_shares_balancers(model.image_release):
+        elif not is_shared and not always_shares_balancers(model.image_release):
             continue  # it can be that of a Service
         elif has_ids(row, VENDOR_IDS) and not is_shared and not switches_with(model, uuid):
             yield from _left_over(model, key, row, [("OvnDnatRule", key.name)], removal)
