@@ -155,3 +155,17 @@ def test_hostile_names_stay_in_the_archive(
     finally:
         (directory / "\x1b[2Jname").unlink()
         (directory / "link").unlink()
+
+
+@pytest.mark.parametrize("size", [700, 1536])
+def test_an_archive_that_is_cut_short_with_exit_status_0(
+    own_api: ApiOnlyLab, line: CommandLine, tmp_path: Path, size: int
+) -> None:
+    """kube-apiserver 1.34.3 reports success if the kubelet's stream ends early: here within a file, and after it."""
+    (tmp_path / "a.log").write_text("x" * 1024)
+    tar = own_api.bin / "tar"
+    tar.write_text(f"#!/bin/sh\n/bin/tar -C {tmp_path} -cf - a.log | head -c {size}\n")
+    tar.chmod(0o700)
+    file = tmp_path / "logs.tar.gz"
+    assert line(own_api, "log", "ovs", "-o", str(file)).status == 3
+    assert b"incomplete" in contents(file)["FAILED.txt"]

@@ -164,8 +164,8 @@ class _Collector:
 
     def _copy_members(self, stream: IO[bytes], node: str, part: str) -> Iterator[MissingLog]:
         try:
-            with tarfile.open(fileobj=stream, mode="r|") as received:
-                for member in filter(tarfile.TarInfo.isfile, received):
+            with tarfile.open(fileobj=stream, mode="r:") as received:
+                for member in filter(tarfile.TarInfo.isfile, _whole_members(received, stream)):
                     if member.size > MAX_FILE_BYTES:
                         yield MissingLog(
                             node, _safe_name(member.name), tr("skipped, {size} bytes", size=member.size)
@@ -278,3 +278,15 @@ class LogArchive:
         with writable(self.path):
             self._tar.close()
             self._file.finish()
+
+
+def _whole_members(received: tarfile.TarFile, stream: IO[bytes]) -> list[tarfile.TarInfo]:
+    """Return the members of an archive. Raises TarError if it is cut short.
+
+    The exit status does not show that: kube-apiserver 1.34 reports success when its stream from a kubelet ends early.
+    """
+    members = received.getmembers()
+    stream.seek(received.offset)
+    if stream.read(tarfile.BLOCKSIZE) != bytes(tarfile.BLOCKSIZE):
+        raise tarfile.ReadError("unexpected end of data")
+    return members
