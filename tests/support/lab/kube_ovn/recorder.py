@@ -22,7 +22,18 @@ from tests.support.recordings import Case, State, flat_rows, rows_only_in
 _FLAGS = ("--nodepg-probe-time=1440",)
 # For these kinds, the controller sleeps or sets timers of up to 1 s (kube-ovn pkg/controller, 1.14 to 1.16).
 _SLOW_KINDS = frozenset(
-    ["Subnet", "Vpc", "Vip", "OvnEip", "OvnFip", "OvnSnatRule", "OvnDnatRule", "SwitchLBRule", "ConfigMap"]
+    [
+        "Subnet",
+        "Vpc",
+        "Vip",
+        "OvnEip",
+        "OvnFip",
+        "OvnSnatRule",
+        "OvnDnatRule",
+        "SwitchLBRule",
+        "RouterLBRule",
+        "ConfigMap",
+    ]
 )
 _UNRECORDED_KEYS = frozenset({"managedFields", "resourceVersion"})
 _CHART_KEYS = frozenset(
