@@ -23,7 +23,7 @@ from tests.support.lab.real.server import free_port
 # Not node-lifecycle: the kubelet's stand-in sends no heartbeats.
 _CONTROLLERS = (
     "deployment,replicaset,daemonset,statefulset,job,endpoint,endpointslice,endpointslicemirroring,"
-    "garbagecollector,namespace"
+    "garbagecollector,namespace,service-cidr-controller"
 )
 
 

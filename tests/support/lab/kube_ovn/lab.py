@@ -34,6 +34,7 @@ _CRD = "CustomResourceDefinition"
 _WATCHED_KINDS = [
     "Namespace",
     "Service",
+    "ServiceCIDR",
     "Endpoints",
     "EndpointSlice",
     "NetworkPolicy",

@@ -32,6 +32,7 @@ _SLOW_KINDS = frozenset(
         "OvnDnatRule",
         "SwitchLBRule",
         "RouterLBRule",
+        "ServiceCIDR",
         "ConfigMap",
     ]
 )
