@@ -25,7 +25,14 @@ from ko_tui.backend.access.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.backend.access.source import NAMESPACES, SUBNETS, VPCS
 from ko_tui.backend.commands.what_if.pods import NETWORKS_ANNOTATION, NODE_SETTINGS
 from ko_tui.backend.model.names.kinds import PORT_SETTINGS, list_optional
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.releases import NEWEST_RELEASE
+from ko_tui.backend.model.state.controller import controller_flags, controller_release
+from ko_tui.backend.network.subnets.refusals.families import (
+    FIRST_RELEASE_WITH_FAMILIES,
+    in_requested_family,
+    unusable_family,
+)
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.backend.network.writers.ipam import lowest_free_address, lowest_pool_address
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.network.writers.topology_rows import of_family
@@ -42,6 +49,7 @@ _KNOWN_SETTINGS = (
     "/mac_address",
     "/layer2_forward",
     "/ip_pool",
+    "/ip_family",
     "/vip",
 )
 _ATTACHMENT_KEYS = frozenset({"name", "namespace", "interface"})
@@ -170,6 +178,7 @@ class PodPlacer:
     def _nic(self, pod: ObjectManifest, provider: str, subnet: Subnet, precedent: Pod) -> dict[str, str]:
         """Return the annotations that Kube-OVN writes for a NIC, without their prefix. Raises _NoNetworkError."""
         wanted = Pod(pod.as_object())
+        self._check_family(wanted, provider, subnet)
         if wanted.ovn_annotation("vip"):
             ips, mac = self._vip_addresses(pod, subnet)
         else:
@@ -190,9 +199,20 @@ class PodPlacer:
             "logical_router": subnet.vpc,
         }
 
+    def _check_family(self, pod: Pod, provider: str, subnet: Subnet) -> None:
+        """Raise _NoNetworkError or UnsupportedChangeError unless a NIC is known to get the family that it requests."""
+        if not pod.ovn_annotation("ip_family", provider):
+            return
+        is_older = (controller_release(self._cluster) or NEWEST_RELEASE) < FIRST_RELEASE_WITH_FAMILIES
+        if is_older or pod.ovn_annotation("vip") or pod.ovn_annotation("ip_pool", provider):
+            raise cannot_apply(f"Pod {pod.key}: metadata.annotations.{provider}.kubernetes.io/ip_family")
+        if refusal := next(unusable_family(PendingPod.of(pod), pod, provider, [subnet]), None):
+            raise _NoNetworkError(tr(refusal.title, name=refusal.name))
+
     def _addresses(self, pod: ObjectManifest, provider: str, subnet: Subnet, precedent: Pod) -> list[str]:
-        """Return an address for each CIDR of a subnet. Raises _NoNetworkError and UnsupportedChangeError."""
+        """Return an address of each requested family. Raises _NoNetworkError and UnsupportedChangeError."""
         wanted = Pod(pod.as_object())
+        cidrs = in_requested_family(wanted, provider, subnet.cidrs)
         keeps_subnet = precedent.ovn_annotation("logical_switch", provider) == subnet.name
         earlier = split_addresses(precedent.ovn_annotation("ip_address", provider)) if keeps_subnet else ()
         taken = self._taken(subnet) - {*earlier} | self._given
@@ -204,11 +224,11 @@ class PodPlacer:
         pools = list_optional(self._cluster, IPPool)
         pool = None if fixed else _ip_pool(pod, provider, subnet, pools)
         if pool is not None:
-            return [_pool_address(pool, network, subnet, earlier, taken) for network in subnet.cidrs]
+            return [_pool_address(pool, network, subnet, earlier, taken) for network in cidrs]
         pooled = {entry for item in pools if item.spec.subnet == subnet.name for entry in item.spec.ips}
         return [
             of_family((*fixed, *earlier), network) or _free_address(network, subnet, taken | pooled)
-            for network in subnet.cidrs
+            for network in cidrs
         ]
 
     def _vip_addresses(self, pod: ObjectManifest, subnet: Subnet) -> tuple[list[str], str]:

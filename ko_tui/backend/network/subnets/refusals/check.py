@@ -20,6 +20,7 @@ from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.model.state.pod_events import awaits_controller
 from ko_tui.backend.model.state.pod_messages import ComponentMessages, controller_errors, failed_attempt
 from ko_tui.backend.model.unread import UnreadError, read_or
@@ -29,6 +30,10 @@ from ko_tui.backend.network.subnets.refusals.annotations import (
     invalid_annotations,
     missing_vip,
     unusable_attachments,
+)
+from ko_tui.backend.network.subnets.refusals.families import (
+    FIRST_RELEASE_WITH_FAMILIES,
+    unusable_family,
 )
 from ko_tui.backend.network.subnets.refusals.pools import foreign_pool, unusable_pools
 from ko_tui.backend.network.subnets.refusals.subject import (
@@ -200,6 +205,8 @@ def _check_nic(model: Model, subject: ObjectSubject, pod: Pod, provider: str) ->
             subnets.append(subnet)
         else:
             yield MissingObject(subject, "Subnet", name, f"{provider}.kubernetes.io/logical_switch")
+    if (model.image_release or NEWEST_RELEASE) >= FIRST_RELEASE_WITH_FAMILIES:
+        yield from unusable_family(subject, pod, provider, subnets)
     if subnets:
         yield from unready_subnets(model, subject, subnets)
         yield from _check_allocation(model, subject, pod, provider, subnets)
