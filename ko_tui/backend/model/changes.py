@@ -12,6 +12,7 @@ from ko_tui.backend.access.kinds.base import ObjectT, TypedObject, UndecodableEr
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import NotFoundError
+from ko_tui.backend.model.state.controller import predates
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Table
@@ -87,6 +88,8 @@ def list_kind(
     cluster: Cluster, kind: type[TypedObject], namespace: str | None = None
 ) -> Sequence[KubeObject]:
     """Return all objects of a kind; none if it is not installed. Raises UnreadError."""
+    if predates(cluster, kind):
+        return ()
     try:
         listing = cluster.source.list(
             kind.resource, namespace=namespace, cancel=current_cancel() if cluster.live else None

@@ -14,13 +14,13 @@ import yaml
 
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT
 from ko_tui.backend.access.guard.expressions import ArgvPattern, capture_pattern, read_only_patterns
-from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import JsonObject
 from ko_tui.util.files import fill_manifests
 
 Profile = Literal["read-only", "capture", "operator"]
 PROFILES: tuple[Profile, ...] = ("read-only", "capture", "operator")
-# Kinds of kubeovn.io that ko-tui shows in addition to KUBE_OVN_KINDS.
+# Kinds of kubeovn.io that ko-tui shows in addition to KINDS.
 OTHER_KINDS = ("router-lb-rules", "bgp-confs", "evpn-confs", "dnsnameresolvers")
 
 
@@ -48,7 +48,7 @@ def rbac_objects(
     It applies in every namespace, so also in a ``central_namespace``, where ovn-central has its own Role.
     """
     group = group or f"ko-tui:{profile}"
-    plurals = [kind.resource.plural for kind in KUBE_OVN_KINDS.values()]
+    plurals = [kind.resource.plural for kind in KINDS.values() if kind.resource.group == "kubeovn.io"]
     patterns = read_only_patterns()
     if profile == "capture":
         patterns.append(capture_pattern())

@@ -79,6 +79,8 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
 
     A kind sets its ``resource``, and the types of ``spec`` and ``status``. ``aliases`` are its names in commands,
     besides the singular and the plural. Use ``raw`` only to save, edit or show the JSON.
+    A kind is not read in a cluster that is older than its ``first_release`` of Kube-OVN. One that ``is_on_demand``
+    has no checks, and is read only where an answer depends on it.
     """
 
     kind: ClassVar[str]
@@ -87,6 +89,8 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
     references: ClassVar[Sequence[ReferenceField]] = ()
     unready_effect: ClassVar[str] = ""
     fails_at_once: ClassVar[bool] = False  # it is unready only after an error, so a new one needs no time
+    first_release: ClassVar[tuple[int, int] | None] = None
+    is_on_demand: ClassVar[bool] = False
 
     raw: KubeObject
     metadata: Metadata = Metadata()

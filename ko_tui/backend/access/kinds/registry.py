@@ -76,7 +76,8 @@ def kinds_of(base: type[ObjectT]) -> dict[str, type[ObjectT]]:
 
 
 KINDS = kinds_of(TypedObject)
-KUBE_OVN_KINDS = {name: kind for name, kind in KINDS.items() if kind.resource.group == "kubeovn.io"}
+LISTED_KINDS = {name: kind for name, kind in KINDS.items() if not kind.is_on_demand}
+KUBE_OVN_KINDS = {name: kind for name, kind in LISTED_KINDS.items() if kind.resource.group == "kubeovn.io"}
 WORKLOAD_KINDS = kinds_of(Workload)
 OVN_NAT_KINDS = kinds_of(OvnNatRule)
 GATEWAY_NAT_KINDS = kinds_of(IptablesRule)

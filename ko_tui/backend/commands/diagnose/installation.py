@@ -20,7 +20,7 @@ from ko_tui.backend.access.source import (
     Resource,
 )
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.controller import controller_flags, predates
 from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.model.state.rollout_state import rollout_of
 from ko_tui.backend.network.gateways.routes import EmptyRouter
@@ -45,9 +45,10 @@ def check_crds(cluster: Cluster) -> list[Finding]:
         return [
             result(Severity.SKIPPED, evidence=tr("listing kinds is not allowed"), next_step=error.next_step)
         ]
+    kinds = [kind for kind in KUBE_OVN_KINDS.values() if not predates(cluster, kind)]
     missing = [
         kind.resource.plural
-        for kind in KUBE_OVN_KINDS.values()
+        for kind in kinds
         if f"{kind.resource.plural}.{kind.resource.group}" not in installed
     ]
     if missing_core := [name for name in missing if name in _CORE_CRDS]:
@@ -55,7 +56,7 @@ def check_crds(cluster: Cluster) -> list[Finding]:
         evidence = tr("missing: {missing}", missing=names)
         advice = tr("Install the CRDs.")
         return [result(Severity.WARNING, evidence=evidence, next_step=advice, facts={"missing": names})]
-    facts = {"missing": ", ".join(missing), "number": len(KUBE_OVN_KINDS)}
+    facts = {"missing": ", ".join(missing), "number": len(kinds)}
     evidence = tr("not in this release: {missing}" if missing else "all {number} present", **facts)
     return [result(Severity.OK, evidence=evidence, facts=facts)]
 

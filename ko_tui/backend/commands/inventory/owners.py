@@ -16,9 +16,10 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
-from ko_tui.backend.access.kinds.registry import KINDS, WORKLOAD_KINDS
+from ko_tui.backend.access.kinds.registry import KINDS, LISTED_KINDS, WORKLOAD_KINDS
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import Cancel, NotFoundError, NotInSnapshotError
+from ko_tui.backend.model.state.controller import predates
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
@@ -121,7 +122,7 @@ def read_index(cluster: Cluster, *, cancel: Cancel | None = None) -> OwnerIndex:
     """Return the index, at most INDEX_MAX_AGE old. Raises ClusterError if the pods cannot be listed."""
 
     def build() -> OwnerIndex:
-        return build_index(cluster, cluster.inventory(cancel=cancel), KINDS, cancel)
+        return build_index(cluster, cluster.inventory(cancel=cancel), LISTED_KINDS, cancel)
 
     return cluster.cache.get("owners", build, max_age=INDEX_MAX_AGE).value
 
@@ -159,7 +160,7 @@ def _list_other_kinds(
         return list(map(KINDS[kind], cluster.source.list(KINDS[kind].resource, cancel=cancel).items))
 
     listed = set(wanted) - _COVERED_BY_ENDPOINTS
-    kinds = [kind for kind in KINDS if kind in listed]
+    kinds = [kind for kind in KINDS if kind in listed and not predates(cluster, KINDS[kind])]
     return sorted(
         map_parallel(kinds, list_kind, parallel=8, cancel=cancel), key=lambda pair: kinds.index(pair[0])
     )

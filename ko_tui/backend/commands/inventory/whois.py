@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.endpoints import node_endpoint
 from ko_tui.backend.access.cluster.inventory import list_inventory
 from ko_tui.backend.access.kinds.base import AddressOwner
 from ko_tui.backend.access.kinds.ips import IP
-from ko_tui.backend.access.kinds.registry import KINDS, kinds_of
+from ko_tui.backend.access.kinds.registry import KINDS, LISTED_KINDS, kinds_of
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NODES, Cancel, NotFoundError, NotInSnapshotError, UnknownNameError
 from ko_tui.backend.commands.inventory.candidates import inventory_near
@@ -111,7 +111,10 @@ def _objects_of_kind(cluster: Cluster, text: str, cancel: Cancel) -> WhoisResult
     kind = kind_of(alias)
     if kind not in KINDS or kind in (*WORKLOADS, "Namespace", "IP") or parse_resource(text, ""):
         return None
-    index = read_index(cluster, cancel=cancel)
+    if kind in LISTED_KINDS:
+        index = read_index(cluster, cancel=cancel)
+    else:
+        index = build_index(cluster, cluster.inventory(cancel=cancel), [kind], cancel)
     if any(text in (owner.name, owner.object_name) for owner in index.owners):
         return None
     namespace = cluster.options.namespace
@@ -165,7 +168,7 @@ def _small_index(cluster: Cluster, text: str, cancel: Cancel | None) -> OwnerInd
     if (path := _NAMESPACED.fullmatch(text)) is None:
         return None
     inventory = list_inventory(cluster.source, cluster.pool, pods={"namespace": path[1]}, cancel=cancel)
-    index = build_index(cluster, inventory, KINDS, cancel)
+    index = build_index(cluster, inventory, LISTED_KINDS, cancel)
     owners = [owner for owner in index.owners if text in (owner.name, owner.key)]
     # Whether a NAT rule forwards to this pod depends on the addresses in other namespaces too.
     return index if owners and not any(owner.inner for owner in owners) else None

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CONTROLLER
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.containers import Container, image_release
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.workloads import Deployment, Workload
@@ -54,3 +57,11 @@ def controller_release(cluster: Cluster) -> tuple[int, int] | None:
             if release := image_release(container.image):
                 return release
     return None
+
+
+def predates(cluster: Cluster, kind: type[TypedObject]) -> bool:
+    """Return whether the controller is known to be older than a kind."""
+    with suppress(ClusterError):
+        if kind.first_release and (release := controller_release(cluster)):
+            return release < kind.first_release
+    return False
