@@ -153,6 +153,13 @@ class EgressGatewayStatus(Part, frozen=True):
     workload: EgressWorkload = EgressWorkload()
 
 
+class BgpConf(TypedObject, frozen=True):
+    """The BGP sessions of a VpcEgressGateway."""
+
+    resource = kube_ovn("bgp-confs")
+    is_on_demand = True
+
+
 class VpcEgressGateway(TypedObject, frozen=True):
     resource = kube_ovn("vpc-egress-gateways", namespaced=True)
     unready_effect = N_("Pods that use it have no external network.")
@@ -161,6 +168,7 @@ class VpcEgressGateway(TypedObject, frozen=True):
         ReferenceField("internalSubnet", "Subnet"),
         ReferenceField("externalSubnet", "Subnet"),
         ReferenceField("policies.subnets", "Subnet"),
+        ReferenceField("bgpConf", "BgpConf"),
     )
 
     spec: EgressGatewaySpec = EgressGatewaySpec()

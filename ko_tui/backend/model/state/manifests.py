@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 import yaml
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.object_cache import whole_object
@@ -29,12 +30,28 @@ def read_manifest(cluster: Cluster, reference: ObjectRef) -> tuple[str, str]:
             item = whole_object(
                 cluster.source, resource, owner.namespace if resource.namespaced else "", owner.name
             )
-            return f"{owner.kind} {item.key}", as_yaml(manifest_of(owner.kind, item))
+            return f"{owner.kind} {item.key}", as_yaml(manifest_of(owner.kind, _without_passwords(item)))
         except NotFoundError:
             if not reference.uuid:
                 raise
     row = _northbound_row(cluster, reference)
     return f"{reference.kind} {reference.name or reference.uuid[:8]}", as_yaml({reference.kind: row})
+
+
+def _without_passwords(item: KubeObject) -> KubeObject:
+    """Return an object without the BGP password of a BgpConf or VpcNatGateway, which kubectl's record also has."""
+    annotations = {
+        key: value
+        for key, value in item.annotations.items()
+        if key != LAST_APPLIED or '"password"' not in value
+    }
+    return replace(item, metadata=replace(item.metadata, annotations=annotations), spec=_masked(item.spec))
+
+
+def _masked(value: Any) -> Any:
+    if not isinstance(value, dict):
+        return value
+    return {key: "***" if key == "password" and child else _masked(child) for key, child in value.items()}
 
 
 def _northbound_row(cluster: Cluster, reference: ObjectRef) -> Any:
