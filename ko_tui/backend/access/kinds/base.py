@@ -55,8 +55,8 @@ class ReferenceField(NamedTuple):
     """A ``field`` that names objects of the kind ``target``, and the ``effect`` if one of them does not exist.
 
     ``field`` is a path in the spec, or an annotation; one that starts with a dot exists for each provider. The
-    reference applies only if the spec has one of the values ``when[1:]`` in the field ``when[0]``. If it ``holds``
-    its target, the controller does not finish the deletion of that.
+    reference applies only if the spec has one of the values ``when[1:]`` in the field ``when[0]``, or any value
+    if none is listed. If it ``holds`` its target, the controller does not finish the deletion of that.
     """
 
     field: str

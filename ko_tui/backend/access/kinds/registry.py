@@ -28,7 +28,7 @@ from ko_tui.backend.access.kinds.policies import (
 )
 from ko_tui.backend.access.kinds.services import EndpointSlice, Service, SwitchLBRule
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet, Vlan
-from ko_tui.backend.access.kinds.vpcs import BgpConf, Vpc, VpcDns, VpcEgressGateway
+from ko_tui.backend.access.kinds.vpcs import BgpConf, EvpnConf, Vpc, VpcDns, VpcEgressGateway
 from ko_tui.backend.access.kinds.workloads import DaemonSet, Deployment, StatefulSet, Workload
 
 _REGISTERED: Sequence[type[TypedObject]] = (
@@ -59,6 +59,7 @@ _REGISTERED: Sequence[type[TypedObject]] = (
     QoSPolicy,
     VpcEgressGateway,
     BgpConf,
+    EvpnConf,
     ClusterNetworkPolicy,
     AdminNetworkPolicy,
     BaselineAdminNetworkPolicy,

@@ -160,6 +160,13 @@ class BgpConf(TypedObject, frozen=True):
     is_on_demand = True
 
 
+class EvpnConf(TypedObject, frozen=True):
+    """The VNI and the route targets of a VpcEgressGateway. Only a gateway with a BgpConf uses it."""
+
+    resource = kube_ovn("evpn-confs")
+    is_on_demand = True
+
+
 class VpcEgressGateway(TypedObject, frozen=True):
     resource = kube_ovn("vpc-egress-gateways", namespaced=True)
     unready_effect = N_("Pods that use it have no external network.")
@@ -169,6 +176,7 @@ class VpcEgressGateway(TypedObject, frozen=True):
         ReferenceField("externalSubnet", "Subnet"),
         ReferenceField("policies.subnets", "Subnet"),
         ReferenceField("bgpConf", "BgpConf"),
+        ReferenceField("evpnConf", "EvpnConf", when=("bgpConf",)),
     )
 
     spec: EgressGatewaySpec = EgressGatewaySpec()

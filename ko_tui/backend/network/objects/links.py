@@ -65,8 +65,13 @@ def _spec_values(fields: Any, path: str, when: Sequence[str]) -> list[str]:
     values = value if isinstance(value, list) else [value]
     if rest:
         return [text for entry in values for text in _spec_values(entry, rest, when)]
-    applies = not when or str(fields.get(when[0]) or "") in when[1:]
+    applies = not when or _has_value(fields, *when)
     return [str(entry) for entry in values if entry and applies]
+
+
+def _has_value(fields: Any, name: str, *values: str) -> bool:
+    value = str(fields.get(name) or "")
+    return value in values if values else bool(value)
 
 
 def _entries(item: TypedObject) -> Iterator[tuple[Hashable, Any]]:
