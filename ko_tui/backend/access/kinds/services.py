@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import Part, TypedObject
-from ko_tui.backend.access.source import ENDPOINT_SLICES, SERVICES, JsonObject, kube_ovn
+from ko_tui.backend.access.source import ENDPOINT_SLICES, SERVICES, JsonObject, Resource, kube_ovn
 
 
 class ServicePort(Part, frozen=True):
@@ -87,6 +87,29 @@ class Service(TypedObject, frozen=True):
 
 class EndpointSlice(TypedObject, frozen=True):
     resource = ENDPOINT_SLICES
+
+
+class ServiceCIDRSpec(Part, frozen=True):
+    cidrs: list[str] = []
+
+
+class ServiceCIDR(TypedObject, frozen=True):
+    """A range of cluster IPs, since Kubernetes 1.33."""
+
+    resource = Resource("networking.k8s.io", "v1", "servicecidrs", namespaced=False)
+    is_on_demand = True
+
+    spec: ServiceCIDRSpec = ServiceCIDRSpec()
+
+    @property
+    def is_ready(self) -> bool:
+        ready = self.condition("Ready")
+        return ready is not None and ready.is_true
+
+
+def ready_cidrs(ranges: Iterable[ServiceCIDR]) -> list[str]:
+    """Return the CIDRs from which new Services get their addresses."""
+    return list(dict.fromkeys(cidr for item in ranges if item.is_ready for cidr in item.spec.cidrs))
 
 
 class SwitchLBRuleSpec(Part, frozen=True):

@@ -25,7 +25,7 @@ from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_log
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.state.clock import STARTUP_SECONDS
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.controller import service_ranges
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.ports.binding import Reserved
 from ko_tui.backend.network.services.proxy import service_proxy
@@ -272,8 +272,7 @@ def _backends(result: TraceResult | None) -> set[str]:
 
 def _is_unused_cluster_ip(cluster: Cluster, plan: TracePlan) -> bool:
     """Return whether the destination is an address of the Service range that no Service has now."""
-    service_range = controller_flags(cluster).service_cluster_ip_range or ""
-    return plan.destination.kind == "address" and in_networks(plan.packet.ip_dst, service_range)
+    return plan.destination.kind == "address" and in_networks(plan.packet.ip_dst, service_ranges(cluster))
 
 
 def _judge_missing_vip(

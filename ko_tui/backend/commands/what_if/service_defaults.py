@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.controller import service_ranges
 from ko_tui.backend.network.writers.ipam import chosen_address_note, lowest_free_address, objects_of
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.manifests import ObjectManifest
@@ -73,8 +73,8 @@ def _cluster_ips(context: ValidationContext, spec: Mapping[str, Any], given: Seq
         for item in objects_of(context.cluster, Service)
         for address in item.cluster_ips
     }
-    configured = controller_flags(context.cluster).service_cluster_ip_range
-    ranges = _service_ranges(configured, holders)
+    configured = service_ranges(context.cluster)
+    ranges = _ranges_by_family(configured, holders)
     for address in set(given) - set(Service(context.manifest.old).cluster_ips):
         _check_available(ManifestField("spec.clusterIP", address), holders, configured)
     by_family = {family_of(address): address for address in given}
@@ -84,17 +84,17 @@ def _cluster_ips(context: ValidationContext, spec: Mapping[str, Any], given: Seq
     ]
 
 
-def _service_ranges(configured: str | None, holders: dict[str, str]) -> dict[str, str]:
+def _ranges_by_family(configured: str, holders: dict[str, str]) -> dict[str, str]:
     """Return the network for cluster IPs of each family, that of the Service kubernetes first."""
     known = sorted(holders, key=lambda address: holders[address] != "Service default/kubernetes")
     ranges: dict[str, str] = {}
     for address in known:
         length = 112 if ":" in address else 24
         ranges.setdefault(family_of(address), str(ip_network(f"{address}/{length}", strict=False)))
-    return ranges | {family_of(cidr): cidr for cidr in (configured or "").split(",") if cidr}
+    return ranges | {family_of(cidr): cidr for cidr in configured.split(",") if cidr}
 
 
-def _check_available(field: ManifestField, holders: dict[str, str], configured: str | None) -> None:
+def _check_available(field: ManifestField, holders: dict[str, str], configured: str) -> None:
     field.check_address()
     if holder := holders.get(field.value):
         raise InvalidFieldError(

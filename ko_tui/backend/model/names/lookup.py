@@ -30,7 +30,7 @@ from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.pod_lookup import pod_by_name, pod_by_prefix, pod_not_found, workload_pods
 from ko_tui.backend.model.names.syntax import ResourceName, from_dns_name, parse_pod_hostname, parse_resource
 from ko_tui.backend.model.names.trace_names import object_of, trace_names, with_lookups
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.controller import service_ranges
 from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import ClusterError, KoError, UsageError
@@ -341,7 +341,7 @@ def _services_that_may_have(cluster: Cluster, address: str) -> Iterator[KubeObje
         with suppress(KoError):
             for cluster_ip in (address, "None"):
                 yield from cluster.source.list(SERVICES, field_selector=f"spec.clusterIP={cluster_ip}").items
-            ranges = controller_flags(cluster).service_cluster_ip_range
+            ranges = service_ranges(cluster)
             is_outside = (
                 not in_networks(address, ranges) if ranges else ipaddress.ip_address(address).is_global
             )

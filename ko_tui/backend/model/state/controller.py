@@ -9,6 +9,7 @@ from ko_tui.backend.access.cluster.pods import CONTROLLER
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.containers import Container, image_release
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.services import ServiceCIDR, ready_cidrs
 from ko_tui.backend.access.kinds.workloads import Deployment, Workload
 from ko_tui.backend.access.source import DEPLOYMENTS
 from ko_tui.backend.model.state.controller_flags import UNKNOWN_FLAGS, ControllerFlags, parse_flags
@@ -25,6 +26,18 @@ def controller_flags(cluster: Cluster) -> ControllerFlags:
         return UNKNOWN_FLAGS if container is None else parse_flags(container)
 
     return cluster.cache.get("controller flags", parse, max_age=FLAGS_AGE).value
+
+
+def service_ranges(cluster: Cluster) -> str:
+    """Return the CIDRs of cluster IPs, with commas: those of the ServiceCIDRs, else of the controller's flag, or ""."""
+
+    def read() -> str:
+        with suppress(ClusterError):
+            if cidrs := ready_cidrs(map(ServiceCIDR, cluster.source.list(ServiceCIDR.resource).items)):
+                return ",".join(cidrs)
+        return controller_flags(cluster).service_cluster_ip_range or ""
+
+    return cluster.cache.get("service ranges", read, max_age=FLAGS_AGE).value
 
 
 def _deployed_container(cluster: Cluster) -> Container | None:

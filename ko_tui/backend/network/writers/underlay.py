@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from ko_tui.backend.access.kinds.services import ServiceCIDR, ready_cidrs
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.network.writers.northbound import VENDOR_IDS
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
@@ -141,17 +142,27 @@ def put_service_policies(work: Reconciliation, subnet: Subnet, router: Row) -> N
         for group in work.draft.find("Port_Group", group_ids):
             work.draft.delete(group)
         return
-    service_cidrs = (work.flags.service_cluster_ip_range or "10.96.0.0/12").split(",")
+    service_cidrs = _service_cidrs(work)
     put_node_groups(work, subnet, lambda _: {**work.vendor_ids_since_1_15, **group_ids})
     for node in work.nodes:
         ids = {"subnet": subnet.name, "node": node.name, **U2O_IDS, **_SERVICE_IDS}
-        for cidr in subnet.cidrs:
-            services = of_family(service_cidrs, cidr)
-            if services and (next_hop := join_address(node, cidr)):
+        for services in service_cidrs:
+            cidr = of_family(subnet.cidrs, services)
+            range_ids = {"svcCidr": services} if work.release >= (1, 17) else {}
+            if cidr and (next_hop := join_address(node, cidr)):
                 match = f"{node_group_match(subnet, node, cidr)} && {ip_field(cidr)}.dst == {services}"
                 put_policy(
-                    work.draft, router, RouterPolicy(_U2O_PRIORITY, match, "reroute", (next_hop,)), ids
+                    work.draft,
+                    router,
+                    RouterPolicy(_U2O_PRIORITY, match, "reroute", (next_hop,)),
+                    ids | range_ids,
                 )
+
+
+def _service_cidrs(work: Reconciliation) -> list[str]:
+    """Return the Service ranges that the controller uses. Since 1.17, ready ServiceCIDRs replace its flag."""
+    cidrs = ready_cidrs(work.objects(ServiceCIDR)) if work.release >= (1, 17) else []
+    return cidrs or (work.flags.service_cluster_ip_range or "10.96.0.0/12").split(",")
 
 
 def routes_overlay_only(subnet: Subnet) -> bool:

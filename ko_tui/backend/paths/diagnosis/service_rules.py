@@ -14,6 +14,7 @@ from ko_tui.backend.model.nodes import device_to, in_userspace
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import northbound_rows
+from ko_tui.backend.model.state.controller import service_ranges
 from ko_tui.backend.model.state.services import host_of, load_balancer_backends
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import (
@@ -106,7 +107,7 @@ def unused_cluster_ip(trace: TracedPacket, model: Model) -> Finding | None:
     address = trace.packet.ip_dst
     if trace.destination.kind != "address" or not trace.goes_to_nodes or trace.last_address() != address:
         return None
-    if not in_networks(address, model.flags.service_cluster_ip_range or ""):
+    if not in_networks(address, service_ranges(model.cluster)):
         return None
     return verdict_finding(
         "unused_cluster_ip",
