@@ -293,9 +293,7 @@ def node_endpoint(item: KubeObject) -> Endpoint:
 def service_endpoint(item: KubeObject) -> Endpoint:
     """Return the endpoint of a Service, with its cluster IPs."""
     service = Service(item)
-    # Kube-OVN creates a headless Service for a SwitchLBRule or RouterLBRule, and annotates it with the addresses.
-    rule_vips = service.ovn_annotation("switch_lb_vip") or service.ovn_annotation("router_lb_vip")
-    ips = tuple(filter(None, rule_vips.split(",")) if rule_vips else service.cluster_ips)
+    ips = tuple(service.rule_vips or service.cluster_ips)
     return Endpoint(
         "service",
         service.name,

@@ -21,7 +21,7 @@ from ko_tui.util.files import fill_manifests
 Profile = Literal["read-only", "capture", "operator"]
 PROFILES: tuple[Profile, ...] = ("read-only", "capture", "operator")
 # Kinds of kubeovn.io that ko-tui shows in addition to KINDS.
-OTHER_KINDS = ("router-lb-rules", "dnsnameresolvers")
+OTHER_KINDS = ("dnsnameresolvers",)
 
 
 def rbac_yaml(

@@ -26,7 +26,13 @@ from ko_tui.backend.access.kinds.policies import (
     NetworkPolicy,
     SecurityGroup,
 )
-from ko_tui.backend.access.kinds.services import EndpointSlice, Service, ServiceCIDR, SwitchLBRule
+from ko_tui.backend.access.kinds.services import (
+    EndpointSlice,
+    RouterLBRule,
+    Service,
+    ServiceCIDR,
+    SwitchLBRule,
+)
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet, Vlan
 from ko_tui.backend.access.kinds.vpcs import BgpConf, EvpnConf, Vpc, VpcDns, VpcEgressGateway
 from ko_tui.backend.access.kinds.workloads import DaemonSet, Deployment, StatefulSet, Workload
@@ -48,6 +54,7 @@ _REGISTERED: Sequence[type[TypedObject]] = (
     VpcNatGateway,
     VpcDns,
     SwitchLBRule,
+    RouterLBRule,
     IptablesEIP,
     IptablesFIPRule,
     IptablesSnatRule,

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from typing import ClassVar
 
 from msgspec import field
 
-from ko_tui.backend.access.kinds.base import Part, TypedObject
+from ko_tui.backend.access.kinds.base import NO_NAT, Part, ReferenceField, TypedObject
 from ko_tui.backend.access.source import ENDPOINT_SLICES, SERVICES, JsonObject, Resource, kube_ovn
+from ko_tui.ovn.addresses import split_list
 
 
 class ServicePort(Part, frozen=True):
@@ -68,6 +70,12 @@ class Service(TypedObject, frozen=True):
         return [address for address in addresses if address not in ("", "None")]
 
     @property
+    def rule_vips(self) -> list[str]:
+        """The addresses of the :class:`BalancerRule` for which Kube-OVN has created it, if any."""
+        vips = self.ovn_annotation("switch_lb_vip") or self.ovn_annotation("router_lb_vip")
+        return split_list(vips) if vips else []
+
+    @property
     def has_session_affinity(self) -> bool:
         return self.spec.session_affinity == "ClientIP"
 
@@ -112,10 +120,9 @@ def ready_cidrs(ranges: Iterable[ServiceCIDR]) -> list[str]:
     return list(dict.fromkeys(cidr for item in ranges if item.is_ready for cidr in item.spec.cidrs))
 
 
-class SwitchLBRuleSpec(Part, frozen=True):
+class BalancerRuleSpec(Part, frozen=True):
     """The spec of a rule. The controller copies its ``ports`` to a Service."""
 
-    vip: str = ""
     namespace: str = ""
     selector: list[str] = []
     endpoints: list[str] = []
@@ -123,13 +130,52 @@ class SwitchLBRuleSpec(Part, frozen=True):
     session_affinity: str = ""
 
 
-class SwitchLBRuleStatus(Part, frozen=True):
+class BalancerRuleStatus(Part, frozen=True):
     service: str = ""
 
 
-class SwitchLBRule(TypedObject, frozen=True):
+class BalancerRule(TypedObject, frozen=True):
+    """A rule of which the controller makes a headless Service, named with a ``service_prefix``."""
+
+    service_prefix: ClassVar[str]
+
+    spec: BalancerRuleSpec = BalancerRuleSpec()
+    status: BalancerRuleStatus = BalancerRuleStatus()
+
+
+class SwitchLBRuleSpec(BalancerRuleSpec, frozen=True):
+    vip: str = ""
+
+
+class SwitchLBRule(BalancerRule, frozen=True):
     resource = kube_ovn("switch-lb-rules")
     aliases = ("slr",)
+    service_prefix = "slr-"
 
     spec: SwitchLBRuleSpec = SwitchLBRuleSpec()
-    status: SwitchLBRuleStatus = SwitchLBRuleStatus()
+
+
+class RouterLBRuleSpec(BalancerRuleSpec, frozen=True):
+    ovn_eip: str = ""
+    vpc: str = ""
+
+
+class RouterLBRule(BalancerRule, frozen=True):
+    resource = kube_ovn("router-lb-rules")
+    aliases = ("rlr",)
+    service_prefix = "rlr-"
+    first_release = (1, 17)
+    references = (ReferenceField("ovnEip", "OvnEip", NO_NAT), ReferenceField("vpc", "Vpc", NO_NAT))
+
+    spec: RouterLBRuleSpec = RouterLBRuleSpec()
+
+    @property
+    def is_ready(self) -> bool:
+        return bool(self.status.service)
+
+    @property
+    def vpc(self) -> str:
+        return self.spec.vpc
+
+
+RULE_PREFIXES = (SwitchLBRule.service_prefix, RouterLBRule.service_prefix)

@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address, has_own_port
 from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS
+from ko_tui.backend.access.kinds.services import RULE_PREFIXES, SwitchLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import VpcDns
 from ko_tui.backend.access.progress import step
@@ -35,7 +36,7 @@ from ko_tui.backend.model.state.controller_flags import disabling_flag
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.backend.paths.reach.intent import SWITCH_LB_RULE, is_blocked_by_policy
+from ko_tui.backend.paths.reach.intent import is_blocked_by_policy
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.tracer import TargetPort
@@ -49,7 +50,7 @@ NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
 _API_SERVICE = "svc/default/kubernetes"
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
-_VPC_DNS = f"{SWITCH_LB_RULE}vpc-dns-"
+_VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
 _DECIDING_TABLES = ("Logical_Flow", "Port_Group", "Address_Set", "Port_Binding", "Load_Balancer")
 
 
@@ -243,7 +244,7 @@ class _Targets:
             return None  # the physical network routes it
         if target == "api" and result.key == "resolve":
             return None  # the server may be behind a router whose MAC address is not learned yet
-        if result.key == "not_balanced" and not destination.name.startswith(SWITCH_LB_RULE):
+        if result.key == "not_balanced" and not destination.name.startswith(RULE_PREFIXES):
             return None  # a proxy may translate it, and a missing VIP has a finding of its own
         return result.reached
 
@@ -322,7 +323,7 @@ def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
         if endpoint.kind == "service"
         and endpoint.ips
         and any(port.startswith("53/UDP") for port in endpoint.ports)
-        and not endpoint.name.startswith(SWITCH_LB_RULE)
+        and not endpoint.name.startswith(RULE_PREFIXES)
     )
     return min(
         services,

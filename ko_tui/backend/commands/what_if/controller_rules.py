@@ -210,10 +210,22 @@ def _check_iptables_dnat(context: ValidationContext) -> None:
 
 
 def _check_switch_lb_rule(context: ValidationContext) -> None:
+    context.spec["vip"].required().check_addresses()
+    context.spec["namespace"].required()
+    _check_rule_service(context)
+
+
+def _check_router_lb_rule(context: ValidationContext) -> None:
+    context.check_exists(context.spec["ovnEip"].required(), "OvnEip")
+    context.check_exists(context.spec["vpc"].required(), "Vpc")
+    context.spec["ports"].required()
+    _check_rule_service(context)
+
+
+def _check_rule_service(context: ValidationContext) -> None:
     """The API server must accept the Service that the controller makes of it."""
     spec = context.spec
-    spec["vip"].required().check_addresses()
-    context.check_exists(spec["namespace"].required(), "Namespace")
+    context.check_exists(spec["namespace"], "Namespace")
     for address in spec["endpoints"].entries():
         address.check_address()
     check_service_ports(spec)
@@ -240,6 +252,7 @@ CONTROLLER_RULES: dict[str, Callable[[ValidationContext], None]] = {
     "Vlan": _check_vlan,
     "IPPool": _check_ip_pool,
     "SwitchLBRule": _check_switch_lb_rule,
+    "RouterLBRule": _check_router_lb_rule,
     "OvnEip": _check_ovn_eip,
     "OvnFip": _check_ovn_fip,
     "OvnSnatRule": _check_ovn_snat,

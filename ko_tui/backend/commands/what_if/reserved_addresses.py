@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.kinds.ips import IPPool, Vip
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.commands.what_if.switch_lb_rules import selector_labels
+from ko_tui.backend.commands.what_if.balancer_rules import selector_labels
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.writers.ipam import allocate, chosen_address_note
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError

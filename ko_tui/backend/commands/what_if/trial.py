@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.copied_source import ChangedObjects
 from ko_tui.backend.commands.what_if.application import Application
+from ko_tui.backend.commands.what_if.balancer_rules import rule_services
 from ko_tui.backend.commands.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.commands.what_if.new_pods import Precedent, replaced_pod
 from ko_tui.backend.commands.what_if.own_flows import (
@@ -20,7 +21,6 @@ from ko_tui.backend.commands.what_if.own_flows import (
     stock_ranking_findings,
 )
 from ko_tui.backend.commands.what_if.plan import ChangePlan, plan_change
-from ko_tui.backend.commands.what_if.switch_lb_rules import rule_services
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.state.controller import controller_release
@@ -69,7 +69,7 @@ def _carry_out(
     application.run(plan.manifests, delete=plan.delete)
     copy.settle()
     notes = [*plan.notes, *dict.fromkeys(application.notes)]
-    objects = {**application.objects, **rule_services(application.objects)}
+    objects = {**application.objects, **rule_services(cluster, application.objects)}
     return AppliedChange(objects, notes, plan.refused, [*plan.findings, *application.findings])
 
 

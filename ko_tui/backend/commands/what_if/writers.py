@@ -9,6 +9,7 @@ from typing import NamedTuple
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import GATEWAY_NAT_KINDS, OVN_NAT_KINDS, WORKLOAD_KINDS
 from ko_tui.backend.commands.what_if.admin_policies import put_admin_policy
+from ko_tui.backend.commands.what_if.balancer_rules import delete_balancer_rule, put_balancer_rule
 from ko_tui.backend.commands.what_if.nat_gateway_rules import (
     complete_gateway_eip,
     complete_gateway_rule,
@@ -29,7 +30,6 @@ from ko_tui.backend.commands.what_if.security_groups import delete_security_grou
 from ko_tui.backend.commands.what_if.service_defaults import complete_service
 from ko_tui.backend.commands.what_if.subnet_defaults import complete_subnet, subnet_users
 from ko_tui.backend.commands.what_if.subnets import delete_subnet, put_subnet, put_vlan
-from ko_tui.backend.commands.what_if.switch_lb_rules import delete_switch_lb_rule, put_switch_lb_rule
 from ko_tui.backend.commands.what_if.workload_rules import complete_namespace
 from ko_tui.backend.network.writers.manifests import ObjectManifest, outside_ovn
 from ko_tui.backend.network.writers.nat_rules import (
@@ -89,7 +89,8 @@ WRITERS: dict[str, KindWriter] = {
     **dict.fromkeys(WORKLOAD_KINDS, KindWriter(_no_rows, _no_rows, merges=True)),
     "Service": KindWriter(put_service, delete_service, merges=True, complete=complete_service),
     "EndpointSlice": KindWriter(put_endpoint_slice, delete_endpoint_slice, merges=True),
-    "SwitchLBRule": KindWriter(put_switch_lb_rule, delete_switch_lb_rule, merges=True),
+    "SwitchLBRule": KindWriter(put_balancer_rule, delete_balancer_rule, merges=True),
+    "RouterLBRule": KindWriter(put_balancer_rule, delete_balancer_rule, merges=True),
     "Subnet": KindWriter(
         put_subnet,
         delete_subnet,

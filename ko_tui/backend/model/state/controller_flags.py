@@ -71,6 +71,7 @@ class Feature(Struct, frozen=True):
 FEATURES = (
     Feature("enable-lb", "VpcDns"),
     Feature("enable-lb", "SwitchLBRule"),
+    Feature("enable-lb", "RouterLBRule"),
     Feature("enable-lb", "Service", "ovn.kubernetes.io/attachmentprovider"),
     Feature("enable-lb-svc", "Service", "ovn.kubernetes.io/attachmentprovider"),
     Feature("enable-np", "NetworkPolicy"),

@@ -12,6 +12,7 @@ from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP, VpcNatGateway
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.ovn_nat import OvnEip
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet
 from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.model import Model
@@ -24,6 +25,7 @@ from ko_tui.backend.network.objects.links import ObjectLink, broken_link, links_
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem, ObjectStatus, kubectl_command
 from ko_tui.backend.network.subnets.claims import why_unassignable
 from ko_tui.backend.network.subnets.held_back import held_back_by
+from ko_tui.backend.network.writers.router_rules import why_rejected
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
 
@@ -31,7 +33,7 @@ SEE_CONTROLLER_LOG = N_(
     "The kube-ovn-controller log shows why: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=2000 | "
     "grep {name}"
 )
-_NAT_KINDS = (VpcNatGateway, IptablesEIP, OvnEip, NatRuleObject)
+_NAT_KINDS = (VpcNatGateway, IptablesEIP, OvnEip, NatRuleObject, RouterLBRule)
 
 
 class Unready(ObjectProblem, frozen=True):
@@ -140,4 +142,5 @@ def _with_cause(model: Model, problem: Unready, item: TypedObject) -> Unready:
     for link in links_of(item):
         if (parent := model.object(KINDS[link.kind], link.name)) and is_unready(model, parent):
             return replace(problem, reason=tr(Unready.title, kind=link.kind, name=link.name), link=link)
-    return replace(problem, reason=why_unassignable(model, item) or problem.reason)
+    reason = why_rejected(model, item) if isinstance(item, RouterLBRule) else why_unassignable(model, item)
+    return replace(problem, reason=reason or problem.reason)

@@ -133,8 +133,8 @@ def _remove_from_both(work: Reconciliation, vpc: str, protocol: str, vip: str) -
 
 def owned_addresses(service: Service) -> list[str]:
     """Return the addresses that the controller removes from the load balancers when a Service is deleted."""
-    if rule_vips := service.ovn_annotation("switch_lb_vip"):
-        return rule_vips.split(",")
+    if rule_vips := service.rule_vips:
+        return rule_vips
     is_in_subnet = service.ovn_annotation("service_external_ip_from_subnet")
     return [*service.cluster_ips, *(service.load_balancer_ips if is_in_subnet else ())]
 
@@ -190,8 +190,9 @@ def service_vips(
     work: Reconciliation, service: Service, backends: Sequence[BalancerTarget]
 ) -> Iterator[ServiceVip]:
     """Yield each address and port of a Service. Those without targets are in no load balancer."""
-    rule_vip = service.ovn_annotation("switch_lb_vip")
-    addresses = [rule_vip] if rule_vip else [*service.cluster_ips, *_balanced_outside(work, service)]
+    addresses = service.rule_vips or [*service.cluster_ips, *_balanced_outside(work, service)]
+    if vip := service.ovn_annotation("switch_lb_vip"):
+        addresses = [vip]  # the controller does not split this one
     for port in service.ports:
         for address in addresses:
             yield ServiceVip(
@@ -224,8 +225,7 @@ def _prefers_local_backends(work: Reconciliation, service: Service) -> bool:
 
 
 def _has_health_check(work: Reconciliation, service: Service) -> bool:
-    rule_vip = service.ovn_annotation("switch_lb_vip")
-    if not rule_vip or ":" in rule_vip:
+    if all(":" in vip for vip in service.rule_vips):
         return False
     if work.release < (1, 15):
         return bool(service.selector)
@@ -274,6 +274,6 @@ def _health_check_source(work: Reconciliation, subnet_name: str, vip: str) -> st
 
 
 def is_moved_rule(manifest: ObjectManifest) -> bool:
-    """Return whether the controller recreates the Service of a SwitchLBRule, and may recreate the Vip of its checks."""
-    is_moved = bool({"vip", "namespace"} & manifest.changed_fields)
-    return manifest.kind == "SwitchLBRule" and not manifest.is_new and is_moved
+    """Return whether the controller recreates the Service of a rule, and may recreate the Vip of its checks."""
+    is_moved = bool({"vip", "ovnEip", "vpc", "namespace"} & manifest.changed_fields)
+    return manifest.kind in ("SwitchLBRule", "RouterLBRule") and not manifest.is_new and is_moved

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
+from ko_tui.backend.access.kinds.services import RULE_PREFIXES
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.state.controller import controller_flags
@@ -15,7 +16,6 @@ from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.diagnosis.model import LOST_REPLY
 from ko_tui.backend.paths.reach.result import Reach
 
-SWITCH_LB_RULE = "slr-"  # before its name, in the name of its Service; a VpcDns has one
 _FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *CLUSTER_POLICY_KINDS})
 
 
@@ -32,7 +32,7 @@ def separate_vpcs(cluster: Cluster, destination: Endpoint, endpoints: Mapping[st
 
     A Service is in the VPCs of its pods. That of a SwitchLBRule may have no pods, and can be in any VPC.
     """
-    if destination.name.startswith(SWITCH_LB_RULE):
+    if destination.name.startswith(RULE_PREFIXES):
         return set()
     pods = [endpoints[key] for key in backend_pods(cluster, destination).values() if key in endpoints]
     homes = {end.vpc or controller_flags(cluster).cluster_router for end in pods or [destination]}

@@ -6,6 +6,7 @@ from collections.abc import Callable, Container, Hashable, Iterable, Iterator, M
 from functools import cache, partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.services import RULE_PREFIXES
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.current import current_model
@@ -16,7 +17,6 @@ from ko_tui.backend.network.services.endpoints import ready_endpoints, stale_end
 from ko_tui.backend.network.services.proxy import proxy_class, service_proxy
 from ko_tui.backend.paths.reach.cluster_sets import connection_sets
 from ko_tui.backend.paths.reach.examples import Endings, Examples, Way
-from ko_tui.backend.paths.reach.intent import SWITCH_LB_RULE
 from ko_tui.backend.paths.reach.likeness import kinds_of
 from ko_tui.backend.paths.reach.named_senders import NamedSenders
 from ko_tui.backend.paths.reach.results import Leg
@@ -202,7 +202,7 @@ class Survey:
         destination, protocol, port = target
         if self._roster.bit(destination):
             return protocol, port
-        if destination.kind != "service" or not backends or destination.name.startswith(SWITCH_LB_RULE):
+        if destination.kind != "service" or not backends or destination.name.startswith(RULE_PREFIXES):
             return target
         is_served = any(
             (each.protocol, each.number) == (protocol, port) for each in service_ports(destination)

@@ -14,12 +14,14 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.ovn_nat import OvnNatRule
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
+from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.subnets.rows.keys import (
     COMPARED_TABLES,
     ROUTER_COLUMNS,
@@ -35,6 +37,7 @@ from ko_tui.backend.network.writers.nat_rules import put_recorded_rule
 from ko_tui.backend.network.writers.node_policies import put_node_policies
 from ko_tui.backend.network.writers.northbound_draft import NorthboundDraft
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.backend.network.writers.router_rules import put_router_balancers
 from ko_tui.backend.network.writers.topology_rows import (
     ROUTER,
     SWITCH,
@@ -224,6 +227,8 @@ def _put_vpc(work: Expectation, vpc: Vpc, router: Row) -> None:
         add_route(work.draft, router, route, {})  # of several next hops, the controller keeps any
     put_wanted_ports(work, vpc, router)
     put_bfd_port(work, vpc, router)
+    rules = read_or((), work.objects, RouterLBRule)  # the check of their status reports that
+    put_router_balancers(work, vpc.name, [rule for rule in rules if rule.is_ready])
 
 
 def _put_subnet(work: Expectation, item: Subnet, router: Row) -> None:

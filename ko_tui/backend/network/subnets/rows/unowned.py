@@ -12,6 +12,7 @@ from msgspec.structs import asdict, replace
 from ko_tui.backend.access.kinds.ovn_nat import OvnDnatRule, OvnEip, OvnNatRule
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
+from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
@@ -287,8 +288,13 @@ def _extra_balancers(model: Model, kind: str, holder: NetworkRowKey) -> Iterator
             yield from _left_over(model, key, row, [(kind, holder.name)], removal)
         elif has_ids(row, VENDOR_IDS) and key._replace(parent="") not in model.shared(_wanted_rows, "Vpc"):
             yield from _left_over(model, key, row, [("OvnDnatRule", key.name)], removal)
-        else:
+        elif not (has_ids(row, VENDOR_IDS) and _has_router_rule(model, holder.name)):
             yield _by_hand(key, row)
+
+
+def _has_router_rule(model: Model, vpc: str) -> bool:
+    """Return whether a Vpc has a RouterLBRule. Even a rejected one keeps the load balancers on its router."""
+    return any(rule.vpc == vpc for rule in model.objects(RouterLBRule))
 
 
 def _left_over(
