@@ -40,6 +40,7 @@ rules:
   - networking.k8s.io
   resources:
   - networkpolicies
+  - servicecidrs
   verbs:
   - get
   - list
@@ -68,6 +69,7 @@ rules:
   - vpc-nat-gateways
   - vpc-dnses
   - switch-lb-rules
+  - router-lb-rules
   - iptables-eips
   - iptables-fip-rules
   - iptables-snat-rules
@@ -78,7 +80,6 @@ rules:
   - ovn-dnat-rules
   - qos-policies
   - vpc-egress-gateways
-  - router-lb-rules
   - bgp-confs
   - evpn-confs
   - dnsnameresolvers

@@ -18,7 +18,8 @@ BROKEN = """
     vpc-delete-in-use vpc-external-missing vpc-new-for-waiting-subnet new-physical-network
     attachment-delete provider-network-delete vpc-peering-one-side vpc-peering-no-prefix
     hard-vpc-peering-one-side-removed pod-names-a-missing-pool pod-names-a-missing-vip pod-new-address-taken
-    pod-address-out-of-range
+    pod-address-out-of-range family-invalid family-not-in-subnet family-of-other-address gateway-without-bgp-conf
+    gateway-without-evpn-conf rlr-port-taken rlr-without-eip rlr-without-external-port
 """
 
 

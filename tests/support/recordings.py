@@ -23,7 +23,7 @@ from tests.support.folders import FIXTURES
 
 FOLDER = FIXTURES / "real"
 _REGISTRY_HOST = re.compile(r"(?<=Image:)[\w-]+(?:\.[\w-]+)+/")  # in the settings that the controller logs
-RELEASES = ("1.14", "1.15", "1.16")
+RELEASES = ("1.14", "1.15", "1.16", "1.17")
 SUFFIX = ".jsonl.xz"
 CRDS = "crds.json.xz"
 

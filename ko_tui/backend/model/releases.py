@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-RECORDED_RELEASES = ((1, 16), (1, 15), (1, 14))
+RECORDED_RELEASES = ((1, 17), (1, 16), (1, 15), (1, 14))
 """The releases that the writers are tested against, newest first."""
 NEWEST_RELEASE = RECORDED_RELEASES[0]
 OLDEST_RECORDED = RECORDED_RELEASES[-1]

@@ -13,7 +13,7 @@ from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from tests.support.changed_rows import ChangedCluster
-from tests.support.recordings import load_crds
+from tests.support.recordings import RELEASES, load_crds
 
 
 def test_null_fields_read_as_missing_fields() -> None:
@@ -28,7 +28,7 @@ def test_null_fields_read_as_missing_fields() -> None:
 def test_every_field_is_in_the_crds() -> None:
     declared = set()
     defined = set()
-    for crd in load_crds("1.16"):
+    for crd in load_crds(RELEASES[-1]):
         if kind := KINDS.get(crd["spec"]["names"]["kind"]):
             schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
             for name in ("spec", "status"):

@@ -68,7 +68,9 @@ def put_balancer_rule(cluster: Cluster, manifest: ObjectManifest, transaction: N
 
 def _attach_to_router(work: Reconciliation, rule: RouterLBRule) -> None:
     """Put the load balancers of a rule's Vpc on its router. Raises InvalidFieldError if the rule is rejected."""
-    if reason := why_rejected(Model(work.cluster), rule):
+    eip = work.object(OvnEip, rule.spec.ovn_eip)
+    port = eip and work.draft.named("Logical_Router_Port", f"{rule.vpc}-{eip.subnet}")
+    if reason := why_rejected(Model(work.cluster), rule, has_router_port=bool(port)):
         raise InvalidFieldError(reason)
     put_router_balancers(work, rule.vpc, [rule])
 

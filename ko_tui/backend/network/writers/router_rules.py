@@ -13,15 +13,19 @@ from ko_tui.backend.network.writers.reconciliation import Reconciliation
 from ko_tui.i18n import tr
 
 
-def why_rejected(model: Model, rule: RouterLBRule) -> str:
-    """Return why the controller does not apply a rule whose OvnEip exists, or "". Raises UnreadError."""
+def why_rejected(model: Model, rule: RouterLBRule, *, has_router_port: bool = False) -> str:
+    """Return why the controller does not apply a rule whose OvnEip exists, or "". Raises UnreadError.
+
+    With ``has_router_port``, the Vpc counts as connected although the OvnEip of its port is not created yet.
+    """
     eip = model.object(OvnEip, rule.spec.ovn_eip)
     if eip is None:
         return ""
     if eip.spec.type == "lsp" or not eip.subnet:
         return tr("OvnEip {name} needs an externalSubnet and a type other than lsp", name=eip.name)
     port = model.object(OvnEip, f"{rule.vpc}-{eip.subnet}")
-    if port is None or port.spec.type != "lrp" or not port.is_ready:
+    is_connected = port.spec.type == "lrp" and port.is_ready if port else has_router_port
+    if not is_connected:
         return tr(
             "Vpc {vpc} is not connected to the external Subnet {subnet}", vpc=rule.vpc, subnet=eip.subnet
         )

@@ -212,7 +212,9 @@ def _balanced_outside(work: Reconciliation, service: Service) -> list[str]:
     """Return the addresses of a LoadBalancer that OVN balances. Otherwise kube-proxy does."""
     if not work.flags.enable_ovn_lb_prefer_local or service.type != "LoadBalancer":
         return []
-    is_balanced = service.external_traffic_policy == "Local" or work.release == (1, 15)
+    is_balanced = (
+        service.external_traffic_policy == "Local" or work.release == (1, 15) or work.release >= (1, 17)
+    )
     return service.load_balancer_ips if is_balanced else []
 
 

@@ -29,7 +29,7 @@ from tests.support.recorded_objects import (
     object_findings,
     stuck_objects,
 )
-from tests.support.recordings import Object, load_crds
+from tests.support.recordings import RELEASES, Object, load_crds
 
 JUST_BEFORE = "2098-12-31T23:59:30Z"
 LONG_BEFORE = "2098-12-31T23:00:00Z"
@@ -89,7 +89,7 @@ def test_an_intended_state_is_no_finding(case: str) -> None:
 def test_every_field_of_a_reference_is_in_the_crds() -> None:
     schemas = {
         crd["spec"]["names"]["kind"]: crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
-        for crd in load_crds("1.16")
+        for crd in load_crds(RELEASES[-1])
     }
     for kind in KINDS:
         references = KINDS[kind].references
