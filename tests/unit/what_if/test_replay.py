@@ -20,6 +20,7 @@ MAX_UNPREDICTED = 0.05
 LOST_RACES = {
     "1.15": ["addresses/vip-new-load-balancer"],
     "1.16": ["addresses/vip-new-parents", "applications/inspection-route-table"],
+    "1.17": ["applications/inspection-route-table"],
 }
 """Recordings in which the controller read a Vip or Subnet before its update. what-if must have warned of that."""
 

@@ -53,10 +53,15 @@ def create_vpc_balancers(work: Reconciliation, vpc: str) -> None:
     for protocol in PROTOCOLS:
         for affinity in (False, True):
             name = balancer_name(work, vpc, protocol, affinity=affinity)
-            columns = sticky if affinity else {"options": options}
+            columns = sticky if affinity else {"options": options | flush_options(work, protocol)}
             work.draft.ensure(
                 BALANCER, name, protocol=protocol, external_ids=work.vendor_ids_since_1_15, **columns
             )
+
+
+def flush_options(work: Reconciliation, protocol: str) -> dict[str, str]:
+    """Return the option that clears the conntrack entries of a removed UDP backend, since 1.17."""
+    return {"ct_flush": "true"} if protocol == "udp" and work.release >= (1, 17) else {}
 
 
 def remove_vip(work: Reconciliation, balancer: Row | None, vip: str) -> None:

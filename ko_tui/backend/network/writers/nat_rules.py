@@ -16,7 +16,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import SUBNETS, NotFoundError
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.writers.ipam import allocate, chosen_address_note, objects_of
-from ko_tui.backend.network.writers.load_balancers import BALANCER
+from ko_tui.backend.network.writers.load_balancers import BALANCER, flush_options
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
@@ -206,6 +206,7 @@ def _put_dnat(
 ) -> None:
     ids = work.vendor_ids_since_1_15
     balancer = work.draft.ensure(BALANCER, name, protocol=ports.protocol, external_ids=ids)
+    balancer["options"] |= flush_options(work, ports.protocol)
     vip = with_port(external, ports.external_port)
     for other in work.draft.children(router, "load_balancer", BALANCER):
         if other is not balancer and vip in other["vips"] and other["protocol"] == balancer["protocol"]:
@@ -245,8 +246,13 @@ def _put_nat(work: Reconciliation, router: Row, rule: OvnNatRule, translation: _
 
 
 def _nat_rows(work: Reconciliation, router: Row, kind: str, external: str, internal: str) -> list[Row]:
-    """Return the rows that the controller takes for a rule's: SNAT by its internal side, and a FIP by its external."""
+    """Return the rows that the controller takes for a rule's: SNAT by its internal side, and a FIP by its external.
+
+    Since 1.17, both sides identify an SNAT row.
+    """
     rows = work.draft.children(router, "nat", "NAT")
+    if work.release >= (1, 17):
+        rows = [row for row in rows if row["external_ip"] == external]
     if kind == "OvnSnatRule":
         return [row for row in rows if (row["type"], row["logical_ip"]) == ("snat", internal)]
     return [row for row in rows if (row["type"], row["external_ip"]) == ("dnat_and_snat", external)]

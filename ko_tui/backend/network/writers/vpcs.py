@@ -119,7 +119,8 @@ def _learns_from_arp_requests(work: Reconciliation, vpc: Vpc) -> bool:
     has_u2o = any(
         subnet.spec.vlan and subnet.spec.u2o_interconnection for subnet in work.subnets_of(vpc.name)
     )
-    return bool(vpc.spec.enable_external or has_u2o or (vpc.spec.vpc_peerings and work.release == (1, 15)))
+    learns_from_peers = work.release == (1, 15) or work.release >= (1, 17)
+    return bool(vpc.spec.enable_external or has_u2o or (vpc.spec.vpc_peerings and learns_from_peers))
 
 
 def _bfd_sessions(vpc: Vpc) -> set[str]:
