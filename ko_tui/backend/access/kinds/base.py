@@ -55,8 +55,8 @@ class ReferenceField(NamedTuple):
     """A ``field`` that names objects of the kind ``target``, and the ``effect`` if one of them does not exist.
 
     ``field`` is a path in the spec, or an annotation; one that starts with a dot exists for each provider. The
-    reference applies only if the spec has one of the values ``when[1:]`` in the field ``when[0]``. If it ``holds``
-    its target, the controller does not finish the deletion of that.
+    reference applies only if the spec has one of the values ``when[1:]`` in the field ``when[0]``, or any value
+    if none is listed. If it ``holds`` its target, the controller does not finish the deletion of that.
     """
 
     field: str
@@ -79,6 +79,8 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
 
     A kind sets its ``resource``, and the types of ``spec`` and ``status``. ``aliases`` are its names in commands,
     besides the singular and the plural. Use ``raw`` only to save, edit or show the JSON.
+    A kind is not read in a cluster that is older than its ``first_release`` of Kube-OVN. One that ``is_on_demand``
+    has no checks, and is read only where an answer depends on it.
     """
 
     kind: ClassVar[str]
@@ -87,6 +89,8 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
     references: ClassVar[Sequence[ReferenceField]] = ()
     unready_effect: ClassVar[str] = ""
     fails_at_once: ClassVar[bool] = False  # it is unready only after an error, so a new one needs no time
+    first_release: ClassVar[tuple[int, int] | None] = None
+    is_on_demand: ClassVar[bool] = False
 
     raw: KubeObject
     metadata: Metadata = Metadata()

@@ -26,9 +26,15 @@ from ko_tui.backend.access.kinds.policies import (
     NetworkPolicy,
     SecurityGroup,
 )
-from ko_tui.backend.access.kinds.services import EndpointSlice, Service, SwitchLBRule
+from ko_tui.backend.access.kinds.services import (
+    EndpointSlice,
+    RouterLBRule,
+    Service,
+    ServiceCIDR,
+    SwitchLBRule,
+)
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet, Vlan
-from ko_tui.backend.access.kinds.vpcs import Vpc, VpcDns, VpcEgressGateway
+from ko_tui.backend.access.kinds.vpcs import BgpConf, EvpnConf, Vpc, VpcDns, VpcEgressGateway
 from ko_tui.backend.access.kinds.workloads import DaemonSet, Deployment, StatefulSet, Workload
 
 _REGISTERED: Sequence[type[TypedObject]] = (
@@ -48,6 +54,7 @@ _REGISTERED: Sequence[type[TypedObject]] = (
     VpcNatGateway,
     VpcDns,
     SwitchLBRule,
+    RouterLBRule,
     IptablesEIP,
     IptablesFIPRule,
     IptablesSnatRule,
@@ -58,11 +65,14 @@ _REGISTERED: Sequence[type[TypedObject]] = (
     OvnDnatRule,
     QoSPolicy,
     VpcEgressGateway,
+    BgpConf,
+    EvpnConf,
     ClusterNetworkPolicy,
     AdminNetworkPolicy,
     BaselineAdminNetworkPolicy,
     Namespace,
     EndpointSlice,
+    ServiceCIDR,
     NetworkAttachmentDefinition,
     Deployment,
     StatefulSet,
@@ -76,7 +86,8 @@ def kinds_of(base: type[ObjectT]) -> dict[str, type[ObjectT]]:
 
 
 KINDS = kinds_of(TypedObject)
-KUBE_OVN_KINDS = {name: kind for name, kind in KINDS.items() if kind.resource.group == "kubeovn.io"}
+LISTED_KINDS = {name: kind for name, kind in KINDS.items() if not kind.is_on_demand}
+KUBE_OVN_KINDS = {name: kind for name, kind in LISTED_KINDS.items() if kind.resource.group == "kubeovn.io"}
 WORKLOAD_KINDS = kinds_of(Workload)
 OVN_NAT_KINDS = kinds_of(OvnNatRule)
 GATEWAY_NAT_KINDS = kinds_of(IptablesRule)
