@@ -18,6 +18,7 @@ from ko_tui.ovn.explain.objects import (
     port_group_object,
     port_object,
 )
+from ko_tui.ovn.explain.other_platforms import other_platform_owner
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
 from ko_tui.ovn.explain.state.conflicts import is_subnet
 from ko_tui.ovn.object_ref import ObjectRef
@@ -174,6 +175,14 @@ def _port_group_owner(name: str, external_ids: Mapping[str, str]) -> ObjectRef |
     return named if subnet is None or (named and named.kind == "Subnet") else subnet
 
 
+def _dnat_rule(balancer: NbRow, rows: NbRows) -> ObjectRef | None:
+    """Return the rule that a load balancer of Kube-OVN is named after. One on a switch is for Services."""
+    if balancer.mapping("external_ids").get("vendor") != "kube-ovn":
+        return None
+    is_on_switch = rows.referring("Logical_Switch", "load_balancer", balancer.uuid)
+    return None if is_on_switch else ObjectRef("OvnDnatRule", balancer.text("name"))
+
+
 def _named_owner(row: NbRow, rows: NbRows) -> ObjectRef | None:
     """Return the object that the name or the external_ids of a row stand for."""
     name = row.text("name")
@@ -186,8 +195,7 @@ def _named_owner(row: NbRow, rows: NbRows) -> ObjectRef | None:
         case "Logical_Router_Policy":
             return external_id_object(external_ids, "subnet", "node", "vpc")
         case "Load_Balancer":
-            is_of_kube_ovn = external_ids.get("vendor") == "kube-ovn"
-            return load_balancer_object(name) or (ObjectRef("OvnDnatRule", name) if is_of_kube_ovn else None)
+            return load_balancer_object(name) or _dnat_rule(row, rows)
         case "Port_Group":
             return _with_real_name(_port_group_owner(name, external_ids), rows)
         case "Address_Set":
@@ -261,7 +269,7 @@ def _labelled_owner(row: NbRow) -> ObjectRef | None:
         if path := external_ids.get(key):
             namespace, _, name = path.rpartition("/")
             return ObjectRef(kind, name, namespace=namespace)
-    return None
+    return other_platform_owner(row.text("name"), external_ids)
 
 
 def _subnet(name: str) -> ObjectRef | None:
