@@ -16,6 +16,7 @@ from ko_tui.backend.network.policies.rows import why_ignored
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.manifests import UnsupportedChangeError
 from ko_tui.backend.network.writers.validation_context import ValidationContext
+from ko_tui.backend.network.writers.vpcs import learns_from_peers
 from ko_tui.i18n import tr
 
 _MAX_OVN_PRIORITY = 32767
@@ -120,13 +121,13 @@ def _check_vpc(context: ValidationContext) -> None:
 
 
 def _check_peerings(context: ValidationContext) -> None:
-    """Raises UnsupportedChangeError for 1.15, where a first peering changes the router before it is checked."""
+    """Raises UnsupportedChangeError where a first peering changes the router before it is checked."""
     manifest = context.manifest
     try:
         for peering in context.spec.find("vpcPeerings[]"):
             peering["localConnectIP"].required().check_cidrs()
     except InvalidFieldError as error:
-        if context.release != (1, 15) or manifest.old.spec.get("vpcPeerings"):
+        if not learns_from_peers(context.release) or manifest.old.spec.get("vpcPeerings"):
             raise
         raise UnsupportedChangeError(
             tr(

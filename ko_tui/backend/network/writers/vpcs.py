@@ -115,12 +115,18 @@ def put_router(work: Reconciliation, old: Vpc, vpc: Vpc) -> Row:
     return router
 
 
+def learns_from_peers(release: tuple[int, int]) -> bool:
+    """Return whether a peering makes a router learn from ARP requests."""
+    return release == (1, 15) or release >= (1, 17)
+
+
 def _learns_from_arp_requests(work: Reconciliation, vpc: Vpc) -> bool:
     has_u2o = any(
         subnet.spec.vlan and subnet.spec.u2o_interconnection for subnet in work.subnets_of(vpc.name)
     )
-    learns_from_peers = work.release == (1, 15) or work.release >= (1, 17)
-    return bool(vpc.spec.enable_external or has_u2o or (vpc.spec.vpc_peerings and learns_from_peers))
+    return bool(
+        vpc.spec.enable_external or has_u2o or (vpc.spec.vpc_peerings and learns_from_peers(work.release))
+    )
 
 
 def _bfd_sessions(vpc: Vpc) -> set[str]:
