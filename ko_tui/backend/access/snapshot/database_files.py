@@ -17,7 +17,8 @@ def find_database_files(paths: Sequence[Path]) -> dict[DatabaseName, Path]:
     """Return the file of each database, at least one. Raises SnapshotError, DatabaseFileError and OSError."""
     found: dict[DatabaseName, Path] = {}
     for path in paths:
-        for name, file in _in_folder(path) if path.is_dir() else [(_database_of(path), path)]:
+        files = _in_folder(path) if path.is_dir() else [(_database_of(path), path)]
+        for name, file in files:
             if found.setdefault(name, file) != file:
                 raise SnapshotError(
                     tr(

@@ -7,7 +7,13 @@ from typing import ClassVar
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.kinds.services import EndpointSlice, Service, SwitchLBRule
+from ko_tui.backend.access.kinds.services import (
+    BalancerRule,
+    EndpointSlice,
+    RouterLBRule,
+    Service,
+    SwitchLBRule,
+)
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
@@ -42,7 +48,6 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import split_port, with_port
 
-_RULE_PREFIX = "slr-"  # of the Service that the controller makes of a SwitchLBRule
 _CENTRAL_SERVICES = (
     "ovn-nb",
     "ovn-sb",
@@ -220,7 +225,7 @@ def _unmapped(
     slices: Sequence[KubeObject],
 ) -> Iterator[Difference]:
     """Yield the pods behind a health check that lack their entry in ``ip_port_mappings``. ovn-northd omits them."""
-    if not service.ovn_annotation("switch_lb_vip") or not is_recorded(model.image_release):
+    if not service.rule_vips or not is_recorded(model.image_release):
         return
     pods = {backend.address for backend in backends_in(slices) if backend.pod and not backend.is_terminating}
     for name, balancer, _, targets in written:
@@ -264,8 +269,9 @@ def _title(vip: str, protocol: str) -> str:
 
 
 def _owner(service: Service) -> ObjectRef:
-    if service.ovn_annotation("switch_lb_vip") and service.name.startswith(_RULE_PREFIX):
-        return ObjectRef("SwitchLBRule", service.name.removeprefix(_RULE_PREFIX))
+    for rule in (SwitchLBRule, RouterLBRule):
+        if service.rule_vips and service.name.startswith(rule.service_prefix):
+            return ObjectRef(rule.kind, service.name.removeprefix(rule.service_prefix))
     return ObjectRows.of(service).owner
 
 
@@ -322,8 +328,8 @@ def check_balancer(model: Model, subject: TableRow, row: Row) -> Iterator[Differ
             )
 
 
-@ObjectRows.check_kinds(SwitchLBRule)
-def check_switch_lb_rule(model: Model, _: Subject, rule: SwitchLBRule) -> Iterator[Difference]:
+@ObjectRows.check_kinds(SwitchLBRule, RouterLBRule)
+def check_balancer_rule(model: Model, _: Subject, rule: BalancerRule) -> Iterator[Difference]:
     """Yield a rule whose Service is gone. The controller writes the rule's address for that Service."""
     key = rule.status.service
     if (

@@ -51,6 +51,7 @@ def test_the_rows_of_a_router_rule_are_compared() -> None:
     unwritten = compare(after._replace(before=before.before))
     columns = {outcome.column for outcome in unwritten if isinstance(outcome, Difference)}
     assert columns == {"load_balancer", "vips:203.0.113.21:80"}
+    assert "RouterLBRule" in {outcome.owner.kind for outcome in unwritten if isinstance(outcome, Difference)}
 
 
 def test_a_bgp_password_is_neither_shown_nor_saved() -> None:
