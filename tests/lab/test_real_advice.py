@@ -47,7 +47,7 @@ ROW_FAULTS = [
 def lab() -> Iterator[ControllerLab]:
     with ControllerLab() as running:
         cluster.build(running)
-        until(lambda: not drift(running).in_progress, "the new objects to age", 90, 1)
+        until(lambda: not drift(running).passing, "the new objects to age", 90, 1)
         yield running
 
 
@@ -68,6 +68,7 @@ def finding_about(lab: ControllerLab, owners: Sequence[str]) -> Finding:
 def follow(lab: ControllerLab, advice: str) -> None:
     """Run the commands with which some advice ends."""
     commands = advice[advice.index("kubectl ") :].replace("$(date +%s)", str(time.time()))
+    commands = commands.replace(f" --kubeconfig {lab.kubeconfig}", "")
     for words in map(shlex.split, commands.split(" && ")):
         if words[1] == "ko":
             lab.cluster.nbctl(*words[3:])

@@ -34,4 +34,6 @@ def other_platform_owner(name: str, external_ids: Mapping[str, str]) -> ObjectRe
     for key, kind in _KINDS.items():
         if key in external_ids:
             return ObjectRef(f"{kind} {stated_kind}".strip(), external_ids[key] or name)
+    if external_ids.get("pod") == "true":  # Kube-OVN has the pod's name there
+        return ObjectRef("OVN-Kubernetes Pod", name)
     return None

@@ -68,9 +68,7 @@ def main(directory: Path) -> None:
                 trace(terminal)
                 shot(terminal, directory / f"builder-{size}.svg", "ko-tui: a packet", width)
                 terminal.keys("Enter")
-                terminal.wait(
-                    "OVN allows it to reach 2 of 2 endpoints", "Picks an endpoint", "stages", "now ·"
-                )
+                terminal.wait("Delivered: 2 of 2 endpoints", "Picks an endpoint", "stages", "now ·")
                 shot(terminal, directory / f"trace-{size}.svg", "ko-tui: a trace, explained", width)
                 terminal.keys(":")
                 terminal.type("trace default/server prod/api-6b9f7 tcp 80")

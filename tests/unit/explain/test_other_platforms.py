@@ -23,6 +23,7 @@ def test_the_default_drop_of_neutron(capsys: pytest.CaptureFixture[str]) -> None
     ("table", "external_ids", "label"),
     [
         ("Logical_Switch", {}, "Subnet row"),
+        ("Logical_Switch_Port", {"pod": "true"}, "OVN-Kubernetes Pod row"),
         ("Logical_Switch", {"neutron:network_name": "blue"}, "Neutron network blue"),
         (
             "Logical_Switch_Port",

@@ -115,6 +115,7 @@ class _Targets:
             checks[:0] = (
                 self._trace("dns", service, Protocol.UDP, 53, clients),
                 _other_servers(self._in_default_vpc, service),
+                _other_family(clients, service),
             )
         return _combined("dns", checks)
 
@@ -199,8 +200,7 @@ class _Targets:
     def _trace(
         self, target: Target, destination: Endpoint, protocol: Protocol, port: int, pods: Sequence[Endpoint]
     ) -> TargetCheck:
-        families = {":" in address for address in destination.ips}
-        pods = [pod for pod in pods if any((":" in address) in families for address in pod.ips)]
+        pods = [pod for pod in pods if _shares_family(pod, destination)]
         if not pods:
             return TargetCheck(target)
         request = TraceRequest(EVERY_SOURCE, destination.key, protocol, dst_port=port)
@@ -310,6 +310,18 @@ def _other_servers(pods: Sequence[Endpoint], service: Endpoint) -> TargetCheck:
     """Return the check for the pods whose dnsConfig names another server than a Service."""
     others = [pod for pod in pods if pod.resolver not in ("", CLUSTER_DNS, NODE_DNS, *service.ips)]
     return _unknown_dns(others, tr("Its dnsConfig names another server."))
+
+
+def _other_family(pods: Sequence[Endpoint], service: Endpoint) -> TargetCheck:
+    """Return the check for the pods that cannot address a DNS Service. The kubelet may give them another server."""
+    others = [pod for pod in pods if pod.ips and not _shares_family(pod, service)]
+    return _unknown_dns(others, tr("{service} has no address in the pod's IP family.", service=service.key))
+
+
+def _shares_family(pod: Endpoint, destination: Endpoint) -> bool:
+    return not {":" in address for address in pod.ips}.isdisjoint(
+        ":" in address for address in destination.ips
+    )
 
 
 def _unknown_dns(pods: Sequence[Endpoint], why: str) -> TargetCheck:

@@ -49,8 +49,12 @@ def _without_passwords(item: KubeObject) -> KubeObject:
 
 
 def _masked(value: Any) -> Any:
+    if isinstance(value, list):
+        return [_masked(child) for child in value]
     if not isinstance(value, dict):
         return value
+    if value.get("name") == "BGP_PASSWORD" and value.get("value"):  # in the pod of an egress gateway
+        return value | {"value": "***"}
     return {key: "***" if key == "password" and child else _masked(child) for key, child in value.items()}
 
 

@@ -91,8 +91,8 @@ def failed_attempt(lines: Sequence[str], kind: str, key: str) -> str:
 
 
 def is_failed_attempt(line: str) -> bool:
-    """Return whether a log line of the controller ends an attempt that it will repeat."""
-    return _FAILED_ATTEMPT.search(line) is not None
+    """Return whether a log line of the controller ends an attempt that it will repeat, except for a write conflict."""
+    return _FAILED_ATTEMPT.search(line) is not None and "the object has been modified" not in line
 
 
 def controller_errors(cluster: Cluster) -> Sequence[str]:

@@ -19,7 +19,7 @@ from ko_tui.backend.access.cluster.endpoints import (
 from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.kinds.services import Service, ServicePort
+from ko_tui.backend.access.kinds.services import RouterLBRule, Service, ServicePort
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
     NODES,
@@ -99,6 +99,18 @@ class _EntranceSearch:
                     protocol=protocol,
                 ),
                 tr("List the ports: kubectl get services -A"),
+            )
+        is_rule = self.destination.kind == "service" and self.destination.name.startswith(
+            RouterLBRule.service_prefix
+        )
+        if is_rule and self.targets:
+            address = min(self.targets)
+            return NotTraceableError(
+                tr("No router with an external port has a load balancer for {address}.", address=address),
+                tr(
+                    "Check its endpoints: {command}. If it has some, see ko-tui status.",
+                    command=self.cluster.options.command_line("why", address),
+                ),
             )
         if self.destination.kind == "address":
             return NotTraceableError(

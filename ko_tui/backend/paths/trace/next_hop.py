@@ -225,6 +225,14 @@ def _physical_gateway_mac(cluster: Cluster, source: Endpoint, gateway: str) -> C
 def _router_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     name = f"{source.vpc}-{source.switch}"
     router = port_bindings(cluster).gateway(source.lsp, name)
+    if router is None and not source.vpc and port_bindings(cluster).localnet_of(source.lsp):
+        raise ClusterError(
+            tr(
+                "The gateway of {switch} is on a physical network, and not in the databases.",
+                switch=source.switch,
+            ),
+            tr("Check the Subnet's VPC and kubectl ko nbctl show; or give the gateway's MAC address."),
+        )
     if router is None:
         raise NoDestinationMacError(
             tr(
