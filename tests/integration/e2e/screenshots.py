@@ -81,9 +81,7 @@ def main(directory: Path) -> None:
                 terminal.keys(":")
                 terminal.type("reach prod/api tcp 80")
                 terminal.keys("Enter")
-                terminal.wait("OVN allows", "default/server")
-                terminal.keys("j", "j", "j")  # the whole reason is below the table
-                terminal.wait("Ingress rule 1 allows")
+                terminal.wait("OVN allows", "Ingress rule 1 allows")
                 shot(terminal, directory / f"reach-{size}.svg", "ko-tui: who can connect, and why not", width)
             server = ssh.serve(Path(home) / f"ssh-{size}")
             far = server.argv(Path(home), {"KUBECONFIG": str(lab.kubeconfig), **ALL_COLOURS}, "--no-mouse")

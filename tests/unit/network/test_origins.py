@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.model.checks import check_all
@@ -19,6 +20,7 @@ from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.row_owners import find_owner
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.objects import add_ignored_dns, add_ignored_eip, set_flag
+from tests.support.recordings import FOLDER
 from tests.support.suggested_commands import commands_in
 from tests.support.texts import english_templates
 
@@ -52,6 +54,8 @@ def test_the_fallback_route_of_a_subnet_is_no_route() -> None:
 
 @pytest.mark.parametrize("feature", [each for each in FEATURES if each.kind != "NetworkPolicy"], ids=str)
 def test_a_feature_is_ignored_only_without_its_flag(cluster: ChangedCluster, feature: Feature) -> None:
+    if KINDS[feature.kind].first_release:
+        cluster = ChangedCluster(str(FOLDER / "real-v1.17-dev.kosnap"))
     annotations = {feature.annotation: "x"} if feature.annotation else {}
     cluster.add_object(feature.kind, {"metadata": {"name": "new", "annotations": annotations}})
     for value in ("true", "false"):

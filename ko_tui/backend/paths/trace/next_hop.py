@@ -226,7 +226,7 @@ def _router_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     name = f"{source.vpc}-{source.switch}"
     router = port_bindings(cluster).gateway(source.lsp, name)
     if router is None and not source.vpc and port_bindings(cluster).localnet_of(source.lsp):
-        raise ClusterError(
+        raise ProbeNotAllowedError(
             tr(
                 "The gateway of {switch} is on a physical network, and not in the databases.",
                 switch=source.switch,
