@@ -164,7 +164,8 @@ def check_service(model: Model, _: Subject, service: Service) -> Iterator[Differ
 
 
 def _rewrite_advice(model: Model, service: Service, slices: Sequence[KubeObject]) -> str:
-    if not any(backends_in(slices)):  # the controller ignores an update of such a slice
+    # The controller ignores an update of an empty slice. Since 1.17 it also ignores one of annotations alone.
+    if not any(backends_in(slices)) or (model.image_release or (1, 17)) >= (1, 17):
         return restart_advice(model)
     return resync_advice("endpointslices", service.namespace, "-l", f"{SERVICE_NAME_LABEL}={service.name}")
 
