@@ -159,6 +159,8 @@ CUSTOM = (
     Kind("kubevirt.io", "v1", "VirtualMachineInstance", "virtualmachineinstances", True, ("vmi", "vmis"),
          ("status",), NAME_FIELDS, True,
          (Column("Phase", ".status.phase"), Column("NodeName", ".status.nodeName"))),
+    Kind("kubevirt.io", "v1", "VirtualMachineInstanceMigration", "virtualmachineinstancemigrations", True,
+         ("vmim", "vmims"), ("status",), NAME_FIELDS, True),
     Kind("policy.networking.k8s.io", "v1alpha1", "AdminNetworkPolicy", "adminnetworkpolicies", False,
          ("anp",), ("status",), NAME_FIELDS, True),
     Kind("policy.networking.k8s.io", "v1alpha1", "BaselineAdminNetworkPolicy",
