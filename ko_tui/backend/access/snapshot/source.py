@@ -255,9 +255,7 @@ class SnapshotSource:
             advice = tr("When it was saved: {reason}", reason=reason) if reason else ""
             if self.archive is None:
                 advice = tr(
-                    "A database file supports only row queries (nbctl or sbctl: list, find, get, show, "
-                    "acl-list ...) and, if it is southbound, ports, pipelines and traces. For everything "
-                    "else, use ko-tui snapshot save FILE."
+                    "A database file has only OVN's rows. For a whole cluster, use ko-tui snapshot save FILE."
                 )
             raise NotInSnapshotError(
                 tr("{name} does not contain {plural}.", name=self._label, plural=resource.plural), advice
