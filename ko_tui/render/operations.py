@@ -34,6 +34,8 @@ def render_preflight(result: PreflightResult, query: Preflight, page: Page) -> l
     )
     footer = tr("Every command is logged in {value}", value=result.audit_log)
     problems = [text for finding in result.findings for text in (finding.title, finding.next_step) if text]
+    if not result.permissions:
+        return [*text_lines(*problems)]
     verdict = problems or [tr("All permissions for reading are granted.")]
     reasons = dict.fromkeys(row.problem for row in result.permissions if row.problem)
     rows = map(_permission_text, result.permissions)

@@ -40,6 +40,7 @@ def whois_lines(result: WhoisResult) -> list[Line]:
     return [
         *text_lines(tr(_NO_OWNER[result.state], text=result.text), tone="strong"),
         *text_lines(*map(_subnet_text, result.subnets), *map(_exit_text, result.exits), indent="  "),
+        *text_lines(*(tr("in ServiceCIDR {name}", name=name) for name in result.service_cidrs), indent="  "),
     ]
 
 

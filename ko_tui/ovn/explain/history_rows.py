@@ -38,9 +38,14 @@ class HistoryRows(NbRows):
         kind = _NAT_KINDS.get(nat.text("type"))
         return self._rules(kind).get(f"{nat.text('external_ip')} {nat.text('logical_ip')}") if kind else None
 
-    def vip_owner(self, address: str, balancer_owner: ObjectRef | None) -> ObjectRef | None:
+    def vip_owner(self, vip: str, balancer_owner: ObjectRef | None) -> ObjectRef | None:
         """OVN does not keep the name of a deleted Service, so in a load balancer of a Vpc the address is its name."""
-        if known := self._services.get(address) or self._rules("SwitchLBRule").get(address):
+        address = without_port(vip)
+        if (
+            known := self._services.get(vip)
+            or self._services.get(address)
+            or self._rules("SwitchLBRule").get(address)
+        ):
             return known
         # A cluster always has a Service, unless they cannot be read.
         if balancer_owner is None or balancer_owner.kind != "Vpc" or not self._services:
@@ -50,7 +55,7 @@ class HistoryRows(NbRows):
     def subject_of(self, row: NbRow, vip: str = "") -> ObjectRef:
         """Return what a change of a row, or of its ``vip``, is listed under: its owner, else the row itself."""
         reference = describe_row(row, self)
-        owner = self.vip_owner(without_port(vip), reference.owner) if vip else reference.owner
+        owner = self.vip_owner(vip, reference.owner) if vip else reference.owner
         return replace(owner, owner=None) if owner else reference
 
     def subnet_with(self, cidr: str) -> ObjectRef | None:

@@ -74,8 +74,8 @@ class NbRows:
         """Return the OvnFip or OvnSnatRule with the addresses of a NAT row. Without those objects, it is None."""
         return None
 
-    def vip_owner(self, address: str, balancer_owner: ObjectRef | None) -> ObjectRef | None:
-        """Return the Service or SwitchLBRule with an address; without those objects, the owner of its load balancer."""
+    def vip_owner(self, vip: str, balancer_owner: ObjectRef | None) -> ObjectRef | None:
+        """Return the Service or rule with ``ADDRESS:PORT``; without those objects, the owner of its load balancer."""
         return balancer_owner
 
     def switch_of(self, router_port: NbRow) -> str:

@@ -37,3 +37,8 @@ def other_platform_owner(name: str, external_ids: Mapping[str, str]) -> ObjectRe
     if external_ids.get("pod") == "true":  # Kube-OVN has the pod's name there
         return ObjectRef("OVN-Kubernetes Pod", name)
     return None
+
+
+def is_of_other_platform(row: ObjectRef) -> bool:
+    """Return whether the owner of a row is one that :func:`other_platform_owner` has named."""
+    return row.owner is not None and row.owner.kind.startswith(("Neutron", "OVN-Kubernetes"))

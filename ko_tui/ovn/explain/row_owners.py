@@ -127,7 +127,7 @@ def _creator(row: NbRow, rows: NbRows) -> ObjectRef | None:
             return _source_route_owner(row, rows)
         case "Load_Balancer_Health_Check":
             balancers = rows.referring("Load_Balancer", "health_check", row.uuid)
-            return rows.vip_owner(without_port(row.text("vip")), _first_owner(balancers, rows))
+            return rows.vip_owner(row.text("vip"), _first_owner(balancers, rows))
     return _named_owner(row, rows)
 
 

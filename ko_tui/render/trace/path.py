@@ -116,7 +116,7 @@ def _shrink(sizes: Sequence[int], room: int, minimum: int) -> list[int]:
 
 
 def _node_lines(nodes: Sequence[str]) -> list[Line]:
-    if not nodes:
+    if not any(nodes):
         return []
     signs = glyphs()
     tunnel = f" {signs.line} {tr('tunnel')} {signs.line}{signs.head} "

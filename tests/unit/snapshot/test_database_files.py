@@ -52,7 +52,7 @@ def test_an_empty_folder_is_refused(tmp_path: Path) -> None:
         open_snapshot(tmp_path)
 
 
-@pytest.mark.parametrize("command", ["status", "map", "reach"])
+@pytest.mark.parametrize("command", ["status", "map", "reach", "preflight"])
 def test_a_command_that_needs_objects_is_unknown(folder: Path, command: str) -> None:
     assert main([f"--snapshot={folder}", command]) == 3
 
@@ -64,3 +64,9 @@ def test_offered_commands_name_both_files() -> None:
 
 def test_the_gateway_of_an_underlay_pod_is_unknown(folder: Path) -> None:
     assert main([f"--snapshot={folder}", "trace", "default/underlay", "default/server", "tcp", "80"]) == 3
+
+
+def test_an_empty_database_is_refused(folder: Path) -> None:
+    (folder / "nb.db").write_text("")
+    with pytest.raises(SnapshotError, match=r"nb\.db"):
+        open_snapshot(folder)

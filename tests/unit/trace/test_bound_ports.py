@@ -14,11 +14,11 @@ from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.access.source import NotInSnapshotError
-from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.names.lookup import find_endpoint, find_source
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
-from ko_tui.errors import KoError
+from ko_tui.errors import KoError, UsageError
 from tests.support.saved import MODEL_FILE, open_model
 
 # What only Kubernetes knows: a node's own addresses, and the gateway of a subnet that no router serves.
@@ -112,3 +112,16 @@ def test_a_load_balancer_rule_is_a_service_with_the_addresses_of_the_rule(note: 
     port = {"port": 5432, "protocol": "TCP"}
     service = KubeObject(metadata, spec={"clusterIP": "None", "ports": [port]})
     assert service_endpoint(service).ips == ("10.96.7.7", "fd00::7")
+
+
+@pytest.mark.parametrize(
+    "name", ["10.16.0.12", "node/kube-ovn-worker", "kube-ovn-worker", "prod/api", "serv"]
+)
+def test_a_source_has_the_same_names(whole: Cluster, alone: Cluster, name: str) -> None:
+    assert find_source(alone, name, "default").key == find_source(whole, name, "default").key
+
+
+def test_an_ambiguous_prefix_is_refused(alone: Cluster) -> None:
+    with pytest.raises(UsageError) as raised:
+        find_source(alone, "web", "default")
+    assert "default/web-1" in raised.value.next_step

@@ -10,6 +10,7 @@ from msgspec import field
 from ko_tui.backend.access.kinds.base import NO_NAT, Part, ReferenceField, TypedObject
 from ko_tui.backend.access.source import ENDPOINT_SLICES, SERVICES, JsonObject, Resource, kube_ovn
 from ko_tui.ovn.addresses import split_list
+from ko_tui.ovn.object_ref import ObjectRef
 
 
 class ServicePort(Part, frozen=True):
@@ -180,3 +181,11 @@ class RouterLBRule(BalancerRule, frozen=True):
 
 
 RULE_PREFIXES = (SwitchLBRule.service_prefix, RouterLBRule.service_prefix)
+
+
+def rule_of_service(name: str) -> ObjectRef | None:
+    """Return the rule whose Service would have this name, or None."""
+    for rule in (SwitchLBRule, RouterLBRule):
+        if name.startswith(rule.service_prefix):
+            return ObjectRef(rule.kind, name.removeprefix(rule.service_prefix))
+    return None

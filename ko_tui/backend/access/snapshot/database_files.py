@@ -41,6 +41,12 @@ def _in_folder(folder: Path) -> list[tuple[DatabaseName, Path]]:
         for file, schema in schemas.items()
         if schema in _DATABASES and (file.suffix == ".db" or schema not in current)
     ]
+    empty = [file for file in schemas if file.suffix == ".db" and not file.stat().st_size]
+    if empty and not current.issuperset(_DATABASES):
+        raise SnapshotError(
+            tr("The database file {path} is empty.", path=empty[0]),
+            tr("Copy it again, or name the other files: --snapshot FILE"),
+        )
     if not found:
         raise SnapshotError(
             tr("The folder {path} contains no OVN database.", path=folder),

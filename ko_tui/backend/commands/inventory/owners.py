@@ -10,6 +10,7 @@ from functools import partial
 from typing import ClassVar
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -17,6 +18,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS, LISTED_KINDS, WORKLOAD_KINDS
+from ko_tui.backend.access.kinds.services import ServiceCIDR, rule_of_service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.model.state.controller import predates
@@ -148,7 +150,20 @@ def build_index(
         owners += _router_ports(cluster)
     except KoError as error:
         problems.append(f"Logical_Router_Port: {error.what}")
-    return OwnerIndex(owners, problems)
+    return OwnerIndex(_with_rule_addresses(owners), problems)
+
+
+def _with_rule_addresses(owners: Sequence[Owner]) -> list[Owner]:
+    """Return the owners, each SwitchLBRule and RouterLBRule with the addresses of its Service."""
+    vips = {
+        (rule.kind, rule.name): owner.addresses
+        for owner in owners
+        if owner.role == "service" and (rule := rule_of_service(owner.object_name))
+    }
+    return [
+        replace(owner, addresses=ips) if (ips := vips.get((owner.kind, owner.object_name))) else owner
+        for owner in owners
+    ]
 
 
 def _list_other_kinds(
@@ -216,7 +231,8 @@ def _policy_owner(kind: str, policy: KubeObject, endpoints: _EndpointsByAddress)
 def object_owner(item: TypedObject, endpoints: _EndpointsByAddress) -> Owner:
     """Return an object of Kube-OVN as an owner. ``endpoints`` is used to find the pod behind a NAT rule."""
     if not isinstance(item, AddressOwner):
-        return Owner("", item.kind, item.namespace, item.name, vpc=item.vpc)
+        cidrs = tuple(item.spec.cidrs) if isinstance(item, ServiceCIDR) else ()
+        return Owner("", item.kind, item.namespace, item.name, cidrs, vpc=item.vpc)
     inner = ",".join(item.inner_addresses)
     return Owner(
         item.role,

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Annotated, ClassVar
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import node_endpoint
@@ -14,6 +15,7 @@ from ko_tui.backend.access.cluster.inventory import list_inventory
 from ko_tui.backend.access.kinds.base import AddressOwner
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.registry import KINDS, LISTED_KINDS, kinds_of
+from ko_tui.backend.access.kinds.services import ServiceCIDR, rule_of_service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NODES, Cancel, NotFoundError, NotInSnapshotError, UnknownNameError
 from ko_tui.backend.commands.inventory.candidates import inventory_near
@@ -28,6 +30,7 @@ from ko_tui.backend.commands.inventory.owners import (
 from ko_tui.backend.commands.query import Frontend, Query, Result, argument
 from ko_tui.backend.commands.trace.workloads import choose_pod
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_subject
 from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of, parse_resource, split_destination
 from ko_tui.backend.model.state.port_bindings import port_bindings
@@ -63,13 +66,14 @@ class VpcExit(Struct, frozen=True):
 
 
 class WhoisResult(Result, frozen=True):
-    """The owners of ``text``. Without any, an IP address has ``subnets`` or ``exits``."""
+    """The owners of ``text``. Without any, an IP address has ``subnets``, ``service_cidrs`` or ``exits``."""
 
     text: str
     owners: Sequence[Owner]
     subnets: Sequence[ContainingSubnet] = ()
     exits: Sequence[VpcExit] = ()
     problems: Sequence[str] = ()  # what could not be read
+    service_cidrs: Sequence[str] = ()
 
     also_in_json: ClassVar = ("state",)
 
@@ -82,6 +86,8 @@ class WhoisResult(Result, frozen=True):
             return "unknown"
         if self.subnets:
             return self.subnets[0].state
+        if self.service_cidrs:
+            return "free"
         return "outside" if self.exits else "no_match"
 
 
@@ -156,6 +162,9 @@ def whois(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> Whois
     if owners or MAC.fullmatch(address):
         return _result(address, owners, problems)
     subnets = _containing_subnets(cluster, address, cancel)
+    ranges = () if subnets else read_or((), list_optional, cluster, ServiceCIDR)
+    if names := [item.name for item in ranges if in_networks(address, ",".join(item.spec.cidrs))]:
+        return replace(_result(address, (), problems), service_cidrs=names)
     return _result(address, (), problems, subnets, () if subnets else list(_exits(cluster, address)))
 
 
@@ -177,7 +186,11 @@ def _small_index(cluster: Cluster, text: str, cancel: Cancel | None) -> OwnerInd
 def _address_index(cluster: Cluster, address: str, cancel: Cancel | None) -> OwnerIndex | None:
     def index_near(*addresses: str) -> OwnerIndex | None:
         inventory = inventory_near(cluster, addresses, cancel)
-        return None if inventory is None else build_index(cluster, inventory, kinds_of(AddressOwner), cancel)
+        if inventory is None:
+            return None
+        rules = (rule_of_service(end.name) for end in inventory.endpoints if address in end.ips)
+        kinds = [*kinds_of(AddressOwner), *(rule.kind for rule in rules if rule)]
+        return build_index(cluster, inventory, kinds, cancel)
 
     index = index_near(address)
     owners = index.find(address) if index else []

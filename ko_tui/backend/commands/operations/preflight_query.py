@@ -52,6 +52,13 @@ class Preflight(Query[PreflightResult], frozen=True):
     judges_network: ClassVar = False
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PreflightResult:
+        info = cluster.info
+        if not cluster.live:
+            title = tr("A saved cluster has no permissions to check.")
+            saved = Finding(
+                Severity.UNKNOWN, "preflight.unknown", title, next_step=tr("Open the live cluster.")
+            )
+            return PreflightResult(info.label, info.user, "", (), "", "", ok=None, findings=[saved])
         try:
             namespace = cluster.namespace
             central = cluster.namespace if cluster.options.central_context else cluster.central_namespace
@@ -59,7 +66,6 @@ class Preflight(Query[PreflightResult], frozen=True):
             namespace = cluster.options.kube_ovn_namespace or "kube-system"
             central = cluster.options.central_namespace
         rows = [_row(check) for check in check_permissions(cluster.source, namespace, central)]
-        info = cluster.info
         ok = all_ok(row.allowed for row in rows if row.needed)
         return PreflightResult(
             info.label,

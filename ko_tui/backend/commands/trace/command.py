@@ -31,7 +31,11 @@ from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import parse_other
-from ko_tui.backend.paths.trace.sender_port import NoLocalEndpointError, NoSenderPortError
+from ko_tui.backend.paths.trace.sender_port import (
+    NoCommonFamilyError,
+    NoLocalEndpointError,
+    NoSenderPortError,
+)
 from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
 from ko_tui.backend.paths.trace.single_packet import NO_QUORUM
 from ko_tui.backend.paths.trace.whole import (
@@ -57,7 +61,9 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         if error.reason and query.json:
             frontend.report(error)
         elif (
-            not isinstance(error, (WrongGatewayError, NoLocalEndpointError)) or query.plan or query.prints_raw
+            not isinstance(error, (WrongGatewayError, NoLocalEndpointError, NoCommonFamilyError))
+            or query.plan
+            or query.prints_raw
         ):
             raise
         return _unsent(error)

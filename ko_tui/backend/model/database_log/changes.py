@@ -16,7 +16,7 @@ from ko_tui.backend.access.cluster.object_cache import whole_object
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.ovn_nat import OvnNatRule
 from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.access.kinds.services import Service, SwitchLBRule
+from ko_tui.backend.access.kinds.services import RouterLBRule, Service, SwitchLBRule, rule_of_service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.access.source import NAMESPACES, PODS, Cancel
@@ -24,7 +24,7 @@ from ko_tui.backend.model.database_log.log import PROPAGATION_SECONDS, DatabaseL
 from ko_tui.backend.model.database_log.times import parse_time
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_source
-from ko_tui.backend.model.names.syntax import parse_resource, split_destination
+from ko_tui.backend.model.names.syntax import kind_of, parse_resource, split_destination
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
@@ -37,7 +37,7 @@ from ko_tui.ovn.explain.southbound_changes import (
     find_learned_macs,
 )
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.packet import is_address
+from ko_tui.ovn.packet import is_address, with_port
 
 SUMMARY_TRANSACTIONS = 1000  # the last ones; a dashboard explains them again after each write
 _MAX_GETS = 5  # for the writers of one kind
@@ -88,12 +88,21 @@ def in_namespace(changes: Sequence[ObjectChange], namespace: str) -> list[Object
 
 
 def service_refs(cluster: Cluster) -> dict[str, ObjectRef]:
-    """Return the Services by their cluster and external IPs; none if they cannot be listed."""
+    """Return the Services by their cluster and external IPs; none if they cannot be listed.
+
+    RouterLBRules are by ``ADDRESS:PORT``, since several rules can share an EIP.
+    """
     services = read_or((), list_optional, cluster, Service)  # or their changes are listed under their Vpc
     return {
         address: ObjectRef("Service", service.name, namespace=service.namespace)
         for service in services
         for address in (*service.cluster_ips, *service.spec.external_ips)
+    } | {
+        with_port(address, port.port): rule
+        for service in services
+        if (rule := rule_of_service(service.name)) and rule.kind == RouterLBRule.kind
+        for address in service.rule_vips
+        for port in service.ports
     }
 
 
@@ -142,7 +151,17 @@ def _port_of(cluster: Cluster, name: str) -> str:
 
 
 def _with_name(changes: Sequence[ObjectChange], text: str) -> list[ObjectChange]:
-    return [change for change in changes if text in f"{change.object.kind}/{change.object.path}".lower()]
+    """Return the changes whose ``KIND/PATH`` contains a text, also by a kind's alias or a rule's Service."""
+    alias, _, path = text.partition("/")
+    kind = kind_of(alias) if path else None
+    rule = rule_of_service(path.rpartition("/")[2]) if kind == "Service" else None
+    texts = (text, f"{kind}/{path}".lower()) if kind else (text,)
+    return [
+        change
+        for change in changes
+        if change.object == rule
+        or any(each in f"{change.object.kind}/{change.object.path}".lower() for each in texts)
+    ]
 
 
 def _with_southbound_changes(

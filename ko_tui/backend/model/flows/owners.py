@@ -17,6 +17,7 @@ from ko_tui.backend.model.flows.services import services_by_address
 from ko_tui.backend.model.names.port_group_owners import objects_by_port_group
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import NbRows
+from ko_tui.ovn.explain.other_platforms import is_of_other_platform
 from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import Flow
@@ -65,7 +66,7 @@ class FlowOwners(Struct):
         Kube-OVN puts all Services of a VPC into a few load balancers, so the flow's address identifies the Service.
         """
         row = self.rows.get(flow.uuid)
-        if row is None or row.kind != "Load_Balancer":
+        if row is None or row.kind != "Load_Balancer" or is_of_other_platform(row):
             return row
         addresses = _ADDRESS.findall(f"{flow.match} {flow.actions}")
         service = next((self.services[address] for address in addresses if address in self.services), None)

@@ -27,7 +27,14 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.backend.model.names.name_suggestions import node_not_found, suggest_service
 from ko_tui.backend.model.names.past_pods import nics_at_the_time
-from ko_tui.backend.model.names.pod_lookup import pod_by_name, pod_by_prefix, pod_not_found, workload_pods
+from ko_tui.backend.model.names.pod_lookup import (
+    ambiguous_prefix,
+    pod_by_name,
+    pod_by_prefix,
+    pod_not_found,
+    with_prefix,
+    workload_pods,
+)
 from ko_tui.backend.model.names.syntax import ResourceName, from_dns_name, parse_pod_hostname, parse_resource
 from ko_tui.backend.model.names.trace_names import object_of, trace_names, with_lookups
 from ko_tui.backend.model.state.controller import service_ranges
@@ -352,12 +359,21 @@ def _services_that_may_have(cluster: Cluster, address: str) -> Iterator[KubeObje
 
 def _bound_endpoint(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     """Return the endpoint of a port in a southbound database without Kubernetes objects, also by the port's name."""
-    keys = (text, f"{namespace}/{text}")
-    endpoints = [port for port in cluster.inventory().endpoints if port.key in keys or port.lsp == text]
+    ports = cluster.inventory().endpoints
+    keys = (text, f"{namespace}/{text}", f"node//{text.removeprefix('node/')}")
+    endpoints = [port for port in ports if port.key in keys or port.lsp == text]
+    if not endpoints and namespace:
+        given, _, prefix = text.rpartition("/")
+        pods = [
+            port for port in ports if port.kind == "pod" and port.namespace in (given, given or namespace)
+        ]
+        endpoints = with_prefix(prefix, pods)
+        if len(endpoints) > 1:
+            raise ambiguous_prefix(text, endpoints)
     if not endpoints:
         raise UnknownNameError(
             tr("No port of this database belongs to {text!r}.", text=text),
-            tr("Use NAMESPACE/POD, node//NAME or the name of the logical port."),
+            tr("Use NAMESPACE/POD, node/NAME, an address or the name of the logical port."),
         )
     return endpoints[0]
 
@@ -442,6 +458,9 @@ def _has_inventory(cluster: Cluster) -> bool:
 
 def _nics_with_pod_ip(cluster: Cluster, address: str) -> list[Endpoint]:
     """Return the NICs of the pods with a first address. A command that has listed all pods needs no request."""
+    if getattr(cluster.source, "files", None):  # database files have ports in place of pods
+        ports = read_or(None, cluster.inventory)
+        return [port for port in ports.endpoints if address in port.ips] if ports else []
     inventory = cluster.cache.peek("inventory")
     if inventory is None or not _has_inventory(cluster):
         pods = read_or((), cluster.objects, PODS, field_selector=f"status.podIP={address}")

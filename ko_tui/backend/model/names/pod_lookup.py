@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TypeVar
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, workload_of
@@ -17,6 +18,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 
 _MAX_LISTED = 5
+_PodT = TypeVar("_PodT", KubeObject, Endpoint)
 
 
 def pod_by_name(cluster: Cluster, namespace: str, text: str) -> Endpoint | None:
@@ -35,16 +37,17 @@ def pod_by_prefix(cluster: Cluster, namespace: str, text: str) -> Endpoint | Non
     A prefix that ends at a hyphen is preferred, and then a pod that has not ended.
     """
     prefix, _, provider = text.partition("@")
-    pods = [
-        pod
-        for pod in cluster.source.list(PODS, namespace=namespace).items
-        if is_abbreviation(prefix, pod.name)
-    ]
-    pods = [pod for pod in pods if pod.name.startswith(f"{prefix}-")] or pods
+    pods = with_prefix(prefix, cluster.source.list(PODS, namespace=namespace).items)
     pods = [pod for pod in pods if not _has_ended(pod)] or pods
     if len(pods) > 1:
-        raise _ambiguous(namespace, prefix, pods)
+        raise ambiguous_prefix(f"{namespace}/{prefix}", pods)
     return _select_nic(nics_at_the_time(cluster, pods[0]), provider) if pods else None
+
+
+def with_prefix(prefix: str, pods: Sequence[_PodT]) -> list[_PodT]:
+    """Return the pods that a prefix can stand for; only those where it ends at a hyphen, if there are any."""
+    matching = [pod for pod in pods if is_abbreviation(prefix, pod.name)]
+    return [pod for pod in matching if pod.name.startswith(f"{prefix}-")] or matching
 
 
 def workload_pods(cluster: Cluster, text: str, namespace: str) -> list[Endpoint]:
@@ -101,10 +104,11 @@ def _has_ended(pod: KubeObject) -> bool:
     return Pod(pod).has_ended or pod.is_terminating
 
 
-def _ambiguous(namespace: str, prefix: str, pods: Sequence[KubeObject]) -> UsageError:
-    keys = [pod.key for pod in pods]
+def ambiguous_prefix(prefix: str, pods: Sequence[_PodT]) -> UsageError:
+    """Return the error for a prefix of several pods."""
+    keys = [pod.key.removeprefix("/") for pod in pods]  # a port of another platform has no namespace
     return UsageError(
-        tr("{count} pods begin with {name}.", count=len(pods), name=f"{namespace}/{prefix}"),
+        tr("{count} pods begin with {name}.", count=len(pods), name=prefix),
         tr("Choose one: {keys}.", keys=", ".join(keys[:_MAX_LISTED]) + (", …" if keys[_MAX_LISTED:] else "")),
     )
 

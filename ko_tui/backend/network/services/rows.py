@@ -13,6 +13,7 @@ from ko_tui.backend.access.kinds.services import (
     RouterLBRule,
     Service,
     SwitchLBRule,
+    rule_of_service,
 )
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.finding import Severity
@@ -270,10 +271,8 @@ def _title(vip: str, protocol: str) -> str:
 
 
 def _owner(service: Service) -> ObjectRef:
-    for rule in (SwitchLBRule, RouterLBRule):
-        if service.rule_vips and service.name.startswith(rule.service_prefix):
-            return ObjectRef(rule.kind, service.name.removeprefix(rule.service_prefix))
-    return ObjectRows.of(service).owner
+    rule = rule_of_service(service.name) if service.rule_vips else None
+    return rule or ObjectRows.of(service).owner
 
 
 def _difference(

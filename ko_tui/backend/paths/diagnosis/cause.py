@@ -51,6 +51,8 @@ from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.other_platforms import is_of_other_platform
 from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import packet_at
@@ -290,6 +292,9 @@ class _CauseSearch(Struct, frozen=True):
                 ),
                 reference,
             )
+        if row is not None and is_of_other_platform(row):
+            text = tr("The ACL belongs to {owner}.", owner=owner_label(row))
+            return _cause("other_platform", text, replace(row, owner=None))
         policy = self._cluster_policy(row, refused) if row is not None else None
         if policy is not None or not is_of_switch:
             return policy
@@ -423,7 +428,7 @@ def rules_selecting(cluster: Cluster, cause: Finding) -> Callable[[Endpoint], Ha
 
 def _with_labels(cluster: Cluster, peer: Peer, owner: Endpoint, detail: CauseDetail) -> Peer:
     """Return a peer with the namespace and the labels of its pod, if it has one."""
-    if owner.kind == "node" or owner.host_network:
+    if owner.host_network or not owner.namespace:  # a node, or a port of another platform
         return peer
     return replace(
         peer,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -44,6 +44,7 @@ from ko_tui.backend.paths.trace.model import FieldReason, InvalidAddressError, T
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.next_hop import ChosenMac, NoDestinationMacError, choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request
+from ko_tui.backend.paths.trace.sender_port import NoCommonFamilyError
 from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
@@ -209,7 +210,8 @@ class _Planner:
         entrance = find_entrance(self.cluster, request, self.source, self.destination)
         self.source = entrance.source
         self.dialled = entrance.dialled
-        self.destination = find_endpoint(self.cluster, entrance.address, request.namespace)
+        if not self._is_wrong_service_port(entrance.address):  # otherwise the rules for Services decide
+            self.destination = find_endpoint(self.cluster, entrance.address, request.namespace)
         is_translated = request.backend in (entrance.address, f"{entrance.address}:{entrance.port}")
         self.request = replace(
             request,
@@ -218,6 +220,14 @@ class _Planner:
             backend="" if is_translated else request.backend,
         )
         self._because(N_("way in"), self.source.lsp, entrance.why)
+
+    def _is_wrong_service_port(self, address: str) -> bool:
+        """Return whether a packet is for a port that neither the Service nor another rule on its address has."""
+        service = self.destination
+        port = self.request.dst_port
+        if service.kind != "service" or address not in service.ips or self._may_be_balanced(port):
+            return False
+        return not any(_backends(self.cluster, self.request.protocol, with_port(address, port)))
 
     def _packet_without_next_hop(self) -> Packet:
         request = self.request
@@ -277,17 +287,17 @@ class _Planner:
         destination = self.destination
         if family := _FAMILY_OF_PROTOCOL.get(self.request.protocol, self.request.family):
             return family
-        if destination.kind == "address":
+        if destination.kind == "address" and (self.request.src_ip or self._dhcp_discovery_address()):
             return ipaddress.ip_address(destination.ips[0]).version
         shared = [family for family in (4, 6) if self.source.ip(family) and destination.ip(family)]
         if not shared:
-            raise UsageError(
+            raise NoCommonFamilyError(
                 tr(
                     "The sender has no address in the same IP family as {key} ({ips}).",
                     key=destination.key,
                     ips=", ".join(destination.ips),
                 ),
-                tr("Choose endpoints of the same IP family."),
+                tr("Give one of them an address in the other family, from a dual-stack subnet."),
             )
         if len(shared) == 2:
             self._because(N_("IP family"), "IPv4", tr("Both have IPv4 and IPv6; IPv4 is the default."))
@@ -436,13 +446,14 @@ class _Planner:
 def _balanced_backend(cluster: Cluster, packet: Packet, host: str) -> str:
     """Return ``host`` with the port that a load balancer sends the packet to; without a port if none has that host."""
     vip = with_port(packet.ip_dst, packet.dst_port)
+    backends = _backends(cluster, packet.protocol, vip)
+    return next((backend for backend in backends if host_of(backend) == host), with_port(host, ""))
+
+
+def _backends(cluster: Cluster, protocol: Protocol, vip: str) -> Iterator[str]:
     for balancer in cluster.rows("sb", "Load_Balancer", ("protocol", "vips")).value:
-        if next(iter(many(balancer["protocol"])), "tcp") != packet.protocol:
-            continue
-        for backend in str(balancer["vips"].get(vip, "")).split(","):
-            if backend and host_of(backend) == host:
-                return backend
-    return with_port(host, "")
+        if next(iter(many(balancer["protocol"])), "tcp") == protocol:
+            yield from filter(None, str(balancer["vips"].get(vip, "")).split(","))
 
 
 def _is_full_mac(text: str) -> bool:

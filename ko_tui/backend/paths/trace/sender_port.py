@@ -30,6 +30,14 @@ class NoLocalEndpointError(NotTraceableError):
     exit_code = 1
 
 
+class NoCommonFamilyError(NotTraceableError):
+    """One end has only IPv4 and the other only IPv6, so no packet is sent."""
+
+    title = N_("No common IP family")
+    reason = "no_common_family"
+    exit_code = 1
+
+
 def sender_port_error(cluster: Cluster, plan: TracePlan) -> NotTraceableError:
     """Return the error for a plan whose first port is missing: NoSenderPortError if that is certainly a fault."""
     source = plan.source

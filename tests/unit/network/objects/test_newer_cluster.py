@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -34,3 +35,31 @@ def test_the_bgp_password_of_a_pod_is_hidden() -> None:
     assert "example" not in str(
         _masked({"containers": [{"env": [{"name": "BGP_PASSWORD", "value": "example"}]}]})
     )
+
+
+@pytest.mark.parametrize(
+    ("line", "key"),
+    [
+        ("why central/batch shop/v6", "no_common_family"),
+        ("trace central/batch shop/v6", "no_common_family"),
+        ("trace shop/v6 203.0.113.1", "no_common_family"),
+        ("trace 203.0.113.1 10.96.0.102 tcp 81", "not_served"),  # in the load balancer on the rule's router
+    ],
+)
+def test_a_connection_that_cannot_work(line: str, key: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main([SAVED, *line.split(), "--json"]) == 1
+    assert key in [finding["key"] for finding in json.loads(capsys.readouterr().out)["findings"]]
+
+
+@pytest.mark.parametrize(
+    ("line", "name"),
+    [
+        ("whois 203.0.113.21", "RouterLBRule r1"),
+        ("whois 10.96.0.77", "ServiceCIDR kubernetes"),
+        ("changes rlr/r1", "RouterLBRule r1"),
+        ("changes svc/tenant-a/rlr-r1", "RouterLBRule r1"),
+    ],
+)
+def test_the_newer_kinds_are_named(line: str, name: str, capsys: pytest.CaptureFixture[str]) -> None:
+    main([SAVED, *line.split()])
+    assert name in capsys.readouterr().out
