@@ -141,5 +141,6 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
             {"state": "free", "subnet": "vpc2-net", "vpc": "vpc2"},
         ],
         "exits": [],
+        "service_cidrs": [],
         "problems": [],
     }
