@@ -8,14 +8,18 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from ko_tui.backend.access.kube import exec_stream
 from ko_tui.backend.access.kube.client import SHORT_PER_POD, LiveSource
 from ko_tui.backend.access.kube.exec_stream import ExecTiming
 from ko_tui.backend.access.kube.kubeconfig import Impersonation
+from ko_tui.backend.access.kube.websocket import BufferedWebSocket
 from ko_tui.backend.access.source import (
     PODS,
     ApiUnavailableError,
@@ -34,6 +38,7 @@ from ko_tui.backend.access.source import (
     is_inconclusive,
 )
 from tests.integration.source_lab import CLIENT, changed_config, lab, module_lab, opened, source
+from tests.support.lab.api import execution
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
 
@@ -77,9 +82,9 @@ def test_tens_of_megabytes_out(source: LiveSource) -> None:
 def test_tens_of_megabytes_in_and_back(source: LiveSource) -> None:
     """More than any buffer holds, both ways at once: reading must go on while writing."""
     blob = os.urandom(30 * MB)
-    done = source.exec(CLIENT, ["cat"], stdin=blob)
+    done = source.exec(CLIENT, ["head", f"-c{len(blob)}"], stdin=blob)
     assert hashlib.sha256(done.stdout).digest() == hashlib.sha256(blob).digest()
-    summed = source.exec(CLIENT, ["sha256sum"], stdin=blob)
+    summed = source.exec(CLIENT, ["sh", "-c", f"head -c{len(blob)} | sha256sum"], stdin=blob)
     assert summed.stdout.split()[0].decode() == hashlib.sha256(blob).hexdigest()
 
 
@@ -91,7 +96,7 @@ def test_a_program_that_does_not_read_its_input_still_ends(source: LiveSource) -
 def test_characters_cut_at_frame_edges_stay_whole(lab: ApiOnlyLab, source: LiveSource) -> None:
     text = "Ümläute 網路 🙂 " * 200
     lab.faults.add("frame_size", after=7)
-    done = source.exec(CLIENT, ["cat"], stdin=text.encode())
+    done = source.exec(CLIENT, ["head", f"-c{len(text.encode())}"], stdin=text.encode())
     assert done.stdout.decode() == text
 
 
@@ -218,6 +223,24 @@ def test_a_quiet_command_is_left_alone_while_the_peer_answers(lab: ApiOnlyLab) -
     with opened(lab, timing=ExecTiming(ping=0.05, silence=2.0)) as source:
         done = source.exec(CLIENT, ["sh", "-c", "sleep 3; echo late"])
     assert done.stdout == b"late\n"
+
+
+def test_a_slow_reader_sends_no_ping(lab: ApiOnlyLab, monkeypatch: pytest.MonkeyPatch) -> None:
+    """With Kubernetes 1.34 and containerd 1.6, a ping after the command has ended discards its unread output."""
+    chunks: list[bytes] = []
+    clock = SimpleNamespace(monotonic=lambda: time.monotonic() + 100 * len(chunks))
+    monkeypatch.setattr(exec_stream, "time", clock)
+    monkeypatch.setattr(BufferedWebSocket, "ping", lambda _: pytest.fail("a ping was sent"))
+    with opened(lab, timing=ExecTiming(ping=50)) as source:
+        source.exec(CLIENT, ["head", f"-c{30 * MB}", "/dev/zero"], on_stdout=chunks.append, timeout=1e7)
+    assert sum(map(len, chunks)) == 30 * MB
+
+
+def test_version_5_is_not_offered(source: LiveSource, monkeypatch: pytest.MonkeyPatch) -> None:
+    """With version 5, kube-apiserver 1.34.3 reports success for truncated output."""
+    monkeypatch.setattr(execution, "PROTOCOLS", ("v5.channel.k8s.io",))
+    with pytest.raises(ExecError, match="no protocol"):
+        source.exec(CLIENT, ["true"])
 
 
 def test_more_output_than_allowed(source: LiveSource) -> None:
@@ -402,8 +425,9 @@ def test_impersonation_reaches_the_exec(lab: ApiOnlyLab) -> None:
         source.exec(CLIENT, ["true"])
     with opened(lab, impersonate=Impersonation("alice", ("system:masters", "ops"))) as source:
         source.exec(CLIENT, ["true"])
+    until(lambda: lab.audit[-1].impersonated == "alice", "the exec in the audit log")
     last = lab.audit[-1]
-    assert (last.user, last.impersonated) == ("admin", "alice")
+    assert last.user == "admin"
     assert last.agent.startswith("ko-tui/")
 
 

@@ -472,7 +472,10 @@ def test_through_a_proxy_that_speaks_tls(
         config = changed_config(lab, "https-proxy", token, **{"proxy-url": f"https://127.0.0.1:{port}"})
         with opened(lab, "x", kubeconfig=config) as source:
             assert source.list(NODES).items
-            assert source.exec(PodRef("default", "client"), ["cat"], stdin=blob).stdout == blob
+            assert (
+                source.exec(PodRef("default", "client"), ["head", f"-c{len(blob)}"], stdin=blob).stdout
+                == blob
+            )
             cancel = Cancel()
             with pytest.raises(ExecCancelledError):
                 source.exec(

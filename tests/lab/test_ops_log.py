@@ -161,7 +161,7 @@ def test_hostile_names_stay_in_the_archive(
 def test_an_archive_that_is_cut_short_with_exit_status_0(
     own_api: ApiOnlyLab, line: CommandLine, tmp_path: Path, size: int
 ) -> None:
-    """kube-apiserver 1.34.3 reports success if the kubelet's stream ends early: here within a file, and after it."""
+    """A stream that ends early, although with success: within a file, and after it."""
     (tmp_path / "a.log").write_text("x" * 1024)
     tar = own_api.bin / "tar"
     tar.write_text(f"#!/bin/sh\n/bin/tar -C {tmp_path} -cf - a.log | head -c {size}\n")

@@ -25,7 +25,6 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.state.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.cli.entry import main
-from tests.support.lab.api import execution
 from tests.support.lab.api.store import Entry
 from tests.support.lab.places import end, until
 from tests.support.lab.running import RunningLab
@@ -178,8 +177,7 @@ def test_a_broken_database_is_restored_from_a_backup(
 def test_it_goes_on_after_sigkill_in_every_step(
     lab: RunningLab, state: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """From the one member that is left; on an API server that cannot say that input has ended."""
-    monkeypatch.setattr(execution, "PROTOCOLS", ("v4.channel.k8s.io",))
+    """From the one member that is left."""
     lab.cluster.nbctl("ls-add", "only-the-members-know")
     # As older releases have it: ovs pods are only replaced when somebody deletes them.
     lab.patch(

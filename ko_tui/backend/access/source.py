@@ -315,7 +315,7 @@ class ExecOptions(TypedDict, total=False):
     ``timeout`` is in seconds, 30 by default. More than ``max_output`` bytes, 256 MiB by default, end the command.
     """
 
-    stdin: bytes
+    stdin: bytes  # its end is not signalled, so the command must be given its length
     timeout: float
     cancel: Cancel | None
     on_stdout: OnBytes | None

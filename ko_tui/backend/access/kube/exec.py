@@ -1,4 +1,8 @@
-"""Run a command in a container over WebSocket (``v5.channel.k8s.io``, else ``v4``).
+"""Run a command in a container over WebSocket.
+
+Version 5 of the protocol is not offered. kube-apiserver 1.34 translates it to SPDY, and then reports success for
+truncated output: if the kubelet stops, and sometimes if the client reads slowly. It passes version 4 through, so the
+status comes from the container runtime. Seen with kubelet 1.34 and containerd 1.6.
 
 Closing the stream does not reliably end the remote process: the kubelet may leave it running until it writes to its
 closed output. The OVN tools also ignore their own time limit and SIGTERM while their output is blocked. So every
@@ -20,7 +24,7 @@ from ko_tui.backend.access.kube.api_client import ApiClient
 from ko_tui.backend.access.kube.api_errors import describe_failure
 from ko_tui.backend.access.kube.cancel import Abort
 from ko_tui.backend.access.kube.exec_errors import handshake_error, runtime_error, start_timeout
-from ko_tui.backend.access.kube.exec_stream import MIN_TIMEOUT_S, V4, V5, ExecRequest, ExecStream, ExecTiming
+from ko_tui.backend.access.kube.exec_stream import MIN_TIMEOUT_S, ExecRequest, ExecStream, ExecTiming
 from ko_tui.backend.access.kube.http import NETWORK_ERRORS, Exchange, NotConnectedError, Request, root_cause
 from ko_tui.backend.access.source import (
     ApiUnavailableError,
@@ -31,6 +35,7 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.i18n import tr
 
+PROTOCOL = "v4.channel.k8s.io"
 TIMEOUT_MARGIN_S = 2  # the limit in the pod is this much longer than that of the request
 
 
@@ -66,7 +71,7 @@ def _handshake(client: ApiClient, request: ExecRequest, abort: Abort, timing: Ex
         "Upgrade": "websocket",
         "Sec-WebSocket-Version": "13",
         "Sec-WebSocket-Key": base64.b64encode(os.urandom(16)).decode(),
-        "Sec-WebSocket-Protocol": f"{V5}, {V4}",
+        "Sec-WebSocket-Protocol": PROTOCOL,
     }
     try:
         return client.send(Request("GET", _exec_target(request), headers, timeout), abort)

@@ -6,7 +6,6 @@ which takes quadratic time, drops impersonation, and returns truncated output as
 
 from __future__ import annotations
 
-import math
 import selectors
 import ssl
 import time
@@ -32,15 +31,11 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.i18n import tr
 
-V5 = "v5.channel.k8s.io"
-V4 = "v4.channel.k8s.io"
-
 # Channels.
 STDIN = 0
 STDOUT = 1
 STDERR = 2
 STATUS = 3
-CLOSE_CHANNEL = 255  # only in v5; followed by the number of the channel that ends
 
 READS_AT_ONCE = 32
 STDIN_CHUNK = 8 * 1024  # fits into a writable socket, so that sending does not block
@@ -50,7 +45,7 @@ _WOULD_BLOCK = (ssl.SSLWantReadError, ssl.SSLWantWriteError, BlockingIOError)
 
 
 class ExecTiming(Struct, frozen=True):
-    """Times in seconds. ``silence`` applies only after the first pong, since a busy server may never send one."""
+    """Times in seconds. ``ping`` and ``silence`` count from the last data, which may be a pong."""
 
     handshake: float = 15.0
     ping: float = 5.0
@@ -80,18 +75,15 @@ class ExecStream:
         self.ended_at = 0.0  # when the status arrived
         self._exchange = exchange
         self._sock = exchange.sock
-        self._protocol = exchange.response.headers.get("Sec-WebSocket-Protocol", V4)
         self._request = request
         self._timing = timing
         self._deadline = exchange.sent_at + request.timeout  # a credential plugin and connecting do not count
         self._websocket = BufferedWebSocket()
         self._stdin = memoryview(request.stdin)
-        self._stdin_open = bool(request.stdin)
         self._status = bytearray()
         self._output_bytes = 0
         self._closed = False
         self._connection_problem = ""
-        self._got_pong = False
         self._last_data_at = time.monotonic()
         self._next_ping_at = self._last_data_at + timing.ping
 
@@ -122,7 +114,7 @@ class ExecStream:
             self._check_time(now)
             if self.ended_at and now - self.ended_at >= self._timing.close_grace:
                 return  # the status is known, so the close frame is not needed
-            if self._stdin_open and not self._websocket.unsent:
+            if self._stdin and not self._websocket.unsent:
                 self._queue_stdin()
             events = self._select(selector, 0 if may_have_data else self._seconds_to_wait(now))
             if events & selectors.EVENT_WRITE:
@@ -144,7 +136,7 @@ class ExecStream:
         return max(0.0, min(deadline, self._next_ping_at, self._silence_deadline()) - now)
 
     def _silence_deadline(self) -> float:
-        return self._last_data_at + self._timing.silence if self._got_pong else math.inf
+        return self._last_data_at + self._timing.silence
 
     def _check_cancelled(self) -> None:
         if self._exchange.abort.triggered:
@@ -169,11 +161,6 @@ class ExecStream:
 
     def _timeout_error(self) -> ExecTimeoutError:
         request = self._request
-        next_step = tr("Try a narrower query or a longer timeout.")
-        if self._protocol != V5 and request.stdin:
-            next_step = tr(
-                "This API server (before Kubernetes 1.30) cannot signal the end of input to a command."
-            )
         return ExecTimeoutError(
             tr(
                 "{program} in {pod} did not finish within {timeout:g} s.",
@@ -181,7 +168,7 @@ class ExecStream:
                 pod=request.pod,
                 timeout=request.timeout,
             ),
-            next_step,
+            tr("Try a narrower query or a longer timeout."),
         )
 
     def _write(self) -> None:
@@ -191,19 +178,13 @@ class ExecStream:
             self._sock.sendall(self._websocket.unsent.popleft())
         except OSError as error:
             # Keep reading: the command may have ended, and its status may still be unread.
-            self._stdin_open = False
+            self._stdin = memoryview(b"")
             self._connection_problem = self._connection_problem or error.strerror or str(error)
         self._sock.settimeout(0)
 
     def _queue_stdin(self) -> None:
-        """Queue the next chunk of the input, or its end if the protocol supports that."""
-        chunk = self._stdin[:STDIN_CHUNK]
+        self._websocket.send_binary(bytes([STDIN]) + self._stdin[:STDIN_CHUNK].tobytes())
         self._stdin = self._stdin[STDIN_CHUNK:]
-        self._stdin_open = bool(chunk)
-        if chunk:
-            self._websocket.send_binary(bytes([STDIN]) + chunk.tobytes())
-        elif self._protocol == V5:
-            self._websocket.send_binary(bytes([CLOSE_CHANNEL, STDIN]))
 
     def _read(self) -> bool:
         """Read a limited amount, so that the loop also handles deadlines and input. Return True if more may follow."""
@@ -228,17 +209,21 @@ class ExecStream:
         self._connection_problem = problem
 
     def _receive(self, data: bytes) -> None:
-        self._last_data_at = time.monotonic()
+        """Handle frames, and postpone the next ping.
+
+        A server closes its socket once the output is in its buffers. A ping would then reset the connection, and a
+        slow reader would lose the rest (seen with Kubernetes 1.34 and containerd 1.6).
+        """
         try:
             for opcode, payload in self._websocket.feed(data):
                 if opcode == ABNF.OPCODE_CLOSE:
                     self._mark_closed("")
-                elif opcode == ABNF.OPCODE_PONG:
-                    self._got_pong = True
-                elif opcode != ABNF.OPCODE_PING and len(payload) > 1:
+                elif opcode not in (ABNF.OPCODE_PING, ABNF.OPCODE_PONG) and len(payload) > 1:
                     self._handle(payload[0], payload[1:])
         except WebSocketException as error:
             self._mark_closed(str(error))
+        self._last_data_at = time.monotonic()
+        self._next_ping_at = self._last_data_at + self._timing.ping
 
     def _handle(self, channel: int, data: bytes) -> None:
         if channel == STDOUT:

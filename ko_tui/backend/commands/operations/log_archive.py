@@ -281,10 +281,7 @@ class LogArchive:
 
 
 def _whole_members(received: tarfile.TarFile, stream: IO[bytes]) -> list[tarfile.TarInfo]:
-    """Return the members of an archive. Raises TarError if it is cut short.
-
-    The exit status does not show that: kube-apiserver 1.34 reports success when its stream from a kubelet ends early.
-    """
+    """Return the members of an archive. Raises TarError if it is cut short."""
     members = received.getmembers()
     stream.seek(received.offset)
     if stream.read(tarfile.BLOCKSIZE) != bytes(tarfile.BLOCKSIZE):

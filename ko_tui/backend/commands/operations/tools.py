@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.tool_calls import ToolCall, appctl_target
 from ko_tui.backend.access.guard.arguments import RefusedError
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.access.source import ExecError, ExecOptions, PodRef
+from ko_tui.backend.access.source import ExecError, ExecOptions, NotInSnapshotError, PodRef
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
@@ -29,10 +29,8 @@ def run_tool(cluster: Cluster, call: ToolCall, **options: Unpack[ExecOptions]) -
     options.setdefault("timeout", TOOL_SECONDS)
     place = call.tool.place
     if place == "nb" or place == "sb":
-        if not cluster.live and (run := _run_on_saved(cluster, place, call)) is not None:
-            if on_stdout := options.get("on_stdout"):
-                on_stdout(run.stdout.encode())
-            return run
+        if not cluster.live and not call.decision.writes:
+            return _run_on_saved(cluster, place, call, options)
         if not call.decision.writes:
             return _run_on_leader(cluster, place, call, options)
         cluster.forget_leader(place)  # a write is never repeated, so it needs the current leader
@@ -81,7 +79,28 @@ def _run_on_leader(
     return run
 
 
-def _run_on_saved(cluster: Cluster, database: DatabaseName, call: ToolCall) -> CommandRun | None:
+def _run_on_saved(
+    cluster: Cluster, database: DatabaseName, call: ToolCall, options: ExecOptions
+) -> CommandRun:
+    """Return a call's output from the saved rows, or else as it was recorded. Raises NotInSnapshotError."""
+    if (run := _run_on_rows(cluster, database, call)) is not None:
+        if on_stdout := options.get("on_stdout"):
+            on_stdout(run.stdout.encode())
+        return run
+    try:
+        return _run_on_leader(cluster, database, call, options)
+    except NotInSnapshotError:
+        raise NotInSnapshotError(
+            tr(
+                "{name} does not contain the output of {command}.",
+                name=cluster.info.label,
+                command=" ".join(call.argv),
+            ),
+            tr("Run it on the live cluster, or query the saved rows: list, find, get, show, acl-list ..."),
+        ) from None
+
+
+def _run_on_rows(cluster: Cluster, database: DatabaseName, call: ToolCall) -> CommandRun | None:
     """Return what the tool would print for a saved database; None if that command or option is not supported.
 
     Raises NotInSnapshotError if the file lacks that database, and UsageError as ``tool_output`` does.

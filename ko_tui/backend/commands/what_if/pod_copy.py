@@ -113,7 +113,7 @@ class PodCopy(DatabaseCopy):
             raise CopyFailedError(
                 tr("The change is too large for the pod."), tr("Install OVN on this machine.")
             )
-        # Before Kubernetes 1.30, exec cannot signal the end of the input, so the script gets its size.
+        # Exec cannot signal the end of the input, so the script gets its size.
         script = 'exec ovsdb-client transact unix:"$0"/db.sock "$(head -c "$1")"'
         run = require_success(
             self._run("sh", "-c", script, self._directory, str(len(request)), stdin=request)

@@ -89,7 +89,7 @@ class Central:
 
     def send(self, node: str, name: str, content: bytes) -> None:
         """Write a file."""
-        # dd gets the length, since exec cannot signal the end of the input before Kubernetes 1.30.
+        # dd gets the length, since exec cannot signal the end of the input.
         options = (
             "bs=64K",
             f"count={len(content)}",
