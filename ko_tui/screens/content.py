@@ -61,8 +61,8 @@ class ContentScreen(WorkerScreen):
     def show_load_error(self, paragraphs: Sequence[str]) -> bool:
         """Show why loading failed in place of the content, if there is none. Return whether it was shown."""
         view = self.list_view()
-        if isinstance(view, LineTable) and not view.rows:
-            view.empty = "\n\n".join(paragraphs)
+        if view is not None and view.has_no_rows() and view.empty_text() is not None:
+            view.load_error = "\n\n".join(paragraphs)
             view.lines_changed()
             return True
         if isinstance(view, TextView) and not self.taken_at:

@@ -11,6 +11,7 @@ from ko_tui.render.lines import Line
 from ko_tui.screens.content import ContentScreen
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.bars import Banner
+from ko_tui.widgets.line_view import LineView
 
 RETRY_SECONDS = (5, 10, 20, 30)
 SLOW_API_SECONDS = 3.5  # with the title's 5 s tick, a stalled API server is reported within 10 s
@@ -48,6 +49,10 @@ class ErrorBanner:
         self.error = None
         self._attempts = 0
         self._stop_countdown()
+        for view in self._screen.query(LineView):
+            if view.load_error:
+                view.load_error = ""
+                view.lines_changed()
 
     def draw(self) -> None:
         """Draw the error; without one, a warning while the API server is slow, or else the caveats."""

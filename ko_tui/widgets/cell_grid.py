@@ -114,7 +114,10 @@ class CellGrid(LineView):
         return not self._rows
 
     def line_count(self) -> int:
-        return max(1, len(self._rows))
+        return len(self._rows) or len(self.empty_lines())
+
+    def empty_text(self) -> str:
+        return tr("No match. Esc clears the filter.") if self.names else tr(self.empty)
 
     def describe_visible_columns(self) -> str:
         """Return the range of visible columns as a text, or "" if all are visible."""
@@ -139,7 +142,7 @@ class CellGrid(LineView):
 
     def line(self, index: int) -> Line:
         if not self._rows:
-            return [(tr(self.empty) if not self.names else tr("No match. Esc clears the filter."), "dim")]
+            return self.empty_lines()[index]
         row = self._rows[index]
         width = self._name_width()
         pieces: list[Piece] = [

@@ -8,7 +8,6 @@ from typing import Any, ClassVar, Generic, TypeVar
 from ko_tui.i18n import N_, tr
 from ko_tui.render.cells import CellWriter, share_rows
 from ko_tui.render.columns import Column
-from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line
 from ko_tui.util.escaping import one_line
 from ko_tui.util.filters import Filter, read_filter
@@ -211,17 +210,15 @@ class LineTable(WrappingView, Generic[T]):
         return not len(self.matching)
 
     def line_count(self) -> int:
-        return len(self.matching) if len(self.matching) else len(self._empty_lines())
+        return len(self.matching) or len(self.empty_lines())
 
-    def _empty_lines(self) -> list[str]:
-        """Return the message that is shown if there are no rows."""
+    def empty_text(self) -> str:
         if self.instead:
-            return [part for text in self.instead for part in wrapped(text, max(20, self.size.width - 1))]
-        message = tr(self.empty)
+            return "\n".join(self.instead)
         if self.narrowed and len(self.rows):
             no_match = tr("No match for {text!r}.", text=self.typed or self.filter.text)
-            message = f"{no_match} {tr(self.no_match_hint)}{tr('Esc clears the filter.')}"
-        return wrapped(message, max(20, self.size.width - 1))
+            return f"{no_match} {tr(self.no_match_hint)}{tr('Esc clears the filter.')}"
+        return tr(self.empty)
 
     def widths(self) -> tuple[int, ...]:
         """Return a width for each column, 0 for those without room."""
@@ -239,7 +236,7 @@ class LineTable(WrappingView, Generic[T]):
 
     def line(self, index: int) -> Line:
         if not len(self.matching):
-            return [(one_line(self._empty_lines()[index]), "dim")]
+            return self.empty_lines()[index]
         self.widths()
         return self._cells.lines(self.rows[self.matching[index]])[0]
 
@@ -262,7 +259,7 @@ class LineTable(WrappingView, Generic[T]):
 
     def plain(self, index: int) -> str:
         if not len(self.matching):
-            return self._empty_lines()[index]
+            return super().plain(index)
         row = self.rows[self.matching[index]]
         return "  ".join(c.text(row) for c in self.columns)
 

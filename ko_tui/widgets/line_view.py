@@ -23,6 +23,7 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from ko_tui.i18n import N_
+from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line, plain
 from ko_tui.util.escaping import one_line
@@ -96,6 +97,7 @@ class LineView(ScrollView, can_focus=True):
     def __init__(self, *, id: str | None = None, classes: str | None = None) -> None:
         super().__init__(id=id, classes=classes)
         self.shift = 0
+        self.load_error = ""  # shown in place of ``empty_text``
         self._base_style: Style | None = None
         self.filter: Filter = ALL
         self.pattern: re.Pattern[str] | None = None  # of the filter, for marking
@@ -104,6 +106,15 @@ class LineView(ScrollView, can_focus=True):
     def has_no_rows(self) -> bool:
         """Return whether there are no rows. A message may be shown in their place."""
         return not self.line_count()
+
+    def empty_text(self) -> str | None:
+        """Return the message for a list without rows; None if this kind of list has none."""
+        return None
+
+    def empty_lines(self) -> list[Line]:
+        """Return the lines of a list without rows."""
+        texts = wrapped(self.load_error or self.empty_text() or "", max(20, self.size.width - 1))
+        return [[(one_line(text), "dim")] for text in texts]
 
     def line_count(self) -> int:
         """Return the number of lines."""

@@ -26,6 +26,7 @@ from tests.integration.source_lab import changed_config, opened
 from tests.support.lab.api.identity import MASTERS, User
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
+from tests.support.lab.real.server import assets
 from tests.support.lab.running import RunningLab
 from tests.support.lab.scale import ScaleLab
 from tests.support.pods_screen import QUICK, ask, pod, pods_screen
@@ -164,7 +165,6 @@ def test_many_at_once_share_one_renewal(own_api: ApiOnlyLab, issuer: Issuer) -> 
         assert said == [b"x\n"] * len(places) and issuer.runs == 2
 
 
-@pytest.mark.lab
 class OneByOne(Executor):
     """Runs a task when it is submitted: a command that runs beside others may be refused twice, which is an error."""
 
@@ -177,6 +177,8 @@ class OneByOne(Executor):
         return future
 
 
+@pytest.mark.lab
+@pytest.mark.skipif(assets() is not None, reason="kube-apiserver caches an accepted token for 10 s")
 def test_between_the_commands_of_a_trace(running_lab: RunningLab, tmp_path: Path) -> None:
     """Every command of the trace finds its token refused."""
     issuer = Issuer(running_lab, tmp_path)

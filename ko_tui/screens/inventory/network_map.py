@@ -39,7 +39,6 @@ class MapView(LineView):
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
-        self.empty = N_("Reading VPCs and subnets.")
         self.entries: Sequence[MapEntry] = ()
         self.closed: set[str] = set()
         self._rows: list[MapRow] = []
@@ -100,11 +99,14 @@ class MapView(LineView):
         return not self._rows
 
     def line_count(self) -> int:
-        return max(1, len(self._rows))
+        return len(self._rows) or len(self.empty_lines())
+
+    def empty_text(self) -> str:
+        return tr("No match. Esc clears the filter.") if self.entries else tr("Reading VPCs and subnets.")
 
     def line(self, index: int) -> Line:
         if not self._rows:
-            return [(tr("No match. Esc clears the filter.") if self.entries else tr(self.empty), "dim")]
+            return self.empty_lines()[index]
         return self._rows[index].line
 
     def selectable(self, index: int) -> bool:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+from ko_tui.backend.access.source import ForbiddenError
 from ko_tui.screens.inventory.network_map import MapScreen
 from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
@@ -41,3 +44,22 @@ async def test_from_the_map_to_everything_on_it(running: Running) -> None:
         await driven.choose("pods of this subnet")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
         await driven.sees("tenant-a")
+
+
+async def test_an_error_replaces_the_empty_map_until_it_loads(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_: object, **__: object) -> None:
+        raise ForbiddenError("Subnets may not be listed.")
+
+    async with running((80, 24), open_session=open_model) as driven:
+        with monkeypatch.context() as patch:
+            patch.setattr(MapScreen, "fetch", refuse)
+            await driven.command("map")
+            await driven.sees("Subnets may not be listed.", "Press r to retry.")
+        assert "Reading VPCs" not in driven.text()
+        await driven.press("r")
+        await driven.sees("VPC ovn-cluster")
+        await driven.press("slash")
+        await driven.type("nonsense")
+        await driven.sees("No match.")

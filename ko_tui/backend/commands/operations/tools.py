@@ -91,11 +91,7 @@ def _run_on_saved(
         return _run_on_leader(cluster, database, call, options)
     except NotInSnapshotError:
         raise NotInSnapshotError(
-            tr(
-                "{name} does not contain the output of {command}.",
-                name=cluster.info.label,
-                command=" ".join(call.argv),
-            ),
+            tr("{name} does not contain the output of this command.", name=cluster.info.label),
             tr("Run it on the live cluster, or query the saved rows: list, find, get, show, acl-list ..."),
         ) from None
 

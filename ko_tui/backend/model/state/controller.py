@@ -11,7 +11,7 @@ from ko_tui.backend.access.kinds.containers import Container, image_release
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import ServiceCIDR, ready_cidrs
 from ko_tui.backend.access.kinds.workloads import Deployment, Workload
-from ko_tui.backend.access.source import DEPLOYMENTS
+from ko_tui.backend.access.source import DEPLOYMENTS, ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.model.state.controller_flags import UNKNOWN_FLAGS, ControllerFlags, parse_flags
 from ko_tui.errors import ClusterError
 
@@ -29,10 +29,13 @@ def controller_flags(cluster: Cluster) -> ControllerFlags:
 
 
 def service_ranges(cluster: Cluster) -> str:
-    """Return the CIDRs of cluster IPs, with commas: those of the ServiceCIDRs, else of the controller's flag, or ""."""
+    """Return the CIDRs of cluster IPs, with commas: those of the ServiceCIDRs, else of the controller's flag, or "".
+
+    The flag is for a cluster, role or snapshot that is older than ServiceCIDRs. Raises ClusterError if a read fails.
+    """
 
     def read() -> str:
-        with suppress(ClusterError):
+        with suppress(NotFoundError, ForbiddenError, NotInSnapshotError):
             if cidrs := ready_cidrs(map(ServiceCIDR, cluster.source.list(ServiceCIDR.resource).items)):
                 return ",".join(cidrs)
         return controller_flags(cluster).service_cluster_ip_range or ""

@@ -8,7 +8,7 @@ import pytest
 
 from ko_tui.backend.access.kinds.services import RouterLBRule, ServiceCIDR
 from ko_tui.backend.access.kinds.vpcs import BgpConf, EvpnConf
-from ko_tui.backend.access.source import ForbiddenError, Listing, Resource
+from ko_tui.backend.access.source import ApiUnavailableError, ForbiddenError, Listing, Resource
 from ko_tui.backend.commands.snapshot.save import _to_save
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.model import Model
@@ -81,3 +81,16 @@ class OlderRole(ObjectSource):
 def test_service_ranges_fall_back_to_the_flag(source: type[ObjectSource], added: set[str]) -> None:
     cluster = cluster_of(source(recorded("service-cidrs", "svc-in-second-range").after.objects.values()))
     assert set(service_ranges(cluster).split(",")) == {"10.96.0.0/12", "fd00:10:96::/112", *added}
+
+
+class FailingServer(ObjectSource):
+    def list(self, resource: Resource, **options: Any) -> Listing:
+        if resource == ServiceCIDR.resource:
+            raise ApiUnavailableError("timed out")
+        return super().list(resource, **options)
+
+
+def test_the_flag_does_not_replace_a_failed_read() -> None:
+    objects = recorded("service-cidrs", "svc-in-second-range").after.objects.values()
+    with pytest.raises(ApiUnavailableError):
+        service_ranges(cluster_of(FailingServer(objects)))
