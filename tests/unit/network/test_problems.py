@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from functools import partial
-from typing import Any
+from collections.abc import Iterable
 
 import pytest
 
-from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import question
-from ko_tui.backend.access.source import ExecTimeoutError
 from ko_tui.backend.commands.inventory.network_map import NetworkMap
 from ko_tui.backend.commands.inventory.pods import Pods
 from ko_tui.backend.commands.inventory.why import Why
@@ -29,7 +25,7 @@ from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
-from tests.support.saved import uncached
+from tests.support.read_failures import ReadFailures, hiding_reads
 from tests.unit.network.questions import check_everything, make
 
 EXAMPLES = all_examples()
@@ -158,22 +154,15 @@ def test_failed_read_keeps_the_problem_or_is_unknown(
         assert problem.key in found or any(error.is_error for error in result.errors), read
 
 
-class ReadFailures:
-    """Records the ``reads`` of a saved cluster, and lets the ``failing`` one time out."""
-
-    def __init__(self, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.reads: dict[str, None] = {}
-        self.failing = ""
-        source = uncached(cluster)
-        for method in ("get", "list", "exec", "logs", "database"):
-            monkeypatch.setattr(source, method, partial(self._read, method, getattr(source, method)))
-
-    def _read(self, method: str, read: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-        name = f"{method} {arguments}"
-        self.reads[name] = None
-        if name == self.failing:
-            raise ExecTimeoutError("No response.", begun=False)
-        return read(*arguments, **options)
+@each_example
+@pytest.mark.sample(every=12)
+@pytest.mark.sweep
+def test_failed_read_makes_no_command_pass(cluster: ChangedCluster, example: Example) -> None:
+    example.change(cluster)
+    if example.pod:
+        assert not hiding_reads(cluster.session, Why(example.pod))
+    if example.connection:
+        assert not hiding_reads(cluster.session, TraceQuery(tuple(example.connection.split())))
 
 
 @each_example

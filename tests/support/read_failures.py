@@ -1,0 +1,50 @@
+"""Let the reads of a saved cluster fail, one at a time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import ExecTimeoutError
+from ko_tui.backend.commands.query import Query
+from ko_tui.errors import KoError
+from tests.support.saved import uncached
+
+
+class ReadFailures:
+    """Records the ``reads`` of a saved cluster, and lets the ``failing`` one time out."""
+
+    def __init__(self, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.reads: dict[str, None] = {}
+        self.failing = ""
+        source = uncached(cluster)
+        for method in ("get", "list", "exec", "logs", "database"):
+            monkeypatch.setattr(source, method, partial(self._read, method, getattr(source, method)))
+
+    def _read(self, method: str, read: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+        name = f"{method} {arguments}"
+        self.reads[name] = None
+        if name == self.failing:
+            raise ExecTimeoutError("No response.", begun=False)
+        return read(*arguments, **options)
+
+
+def hiding_reads(cluster: Cluster, query: Query[Any]) -> list[str]:
+    """Return the reads whose failure makes a failing query pass."""
+    with pytest.MonkeyPatch.context() as patches:
+        failures = ReadFailures(cluster, patches)
+
+        def passes_without(read: str) -> bool:
+            failures.failing = read
+            cluster.cache.forget()
+            try:
+                return bool(query.run(cluster).ok)
+            except KoError:
+                return False
+
+        assert not passes_without("")
+        return list(filter(passes_without, list(failures.reads)))
