@@ -109,9 +109,13 @@ def with_dependencies(model: Model, subjects: Iterable[Subject]) -> list[Subject
 
 
 def _find_all(model: Model, types: Sequence[type[Subject]], named: Iterable[Subject] = ()) -> CheckResult:
-    subjects = list(named)
+    subjects: list[Subject] = []
     errors = []
     crashes = []
+    try:
+        subjects.extend(named)
+    except UnreadError as error:  # the subjects so far are checked
+        errors.append(error)
     for subject_type in types:
         try:
             crashes.append(run_check(lambda each: subjects.extend(each.all(model)), subject_type))

@@ -93,3 +93,16 @@ def read_or(default: D, read: Callable[P, T], /, *args: P.args, **kwargs: P.kwar
         raise
     except KoError:
         return default
+
+
+def read_if_available(default: D, read: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T | D:
+    """Return a fact of the model, or ``default`` if a snapshot, a budget or the mode leaves it out.
+
+    Raises UnreadError if the read fails or is refused.
+    """
+    try:
+        return read(*args, **kwargs)
+    except UnreadError as error:
+        if error.withholds_verdict:
+            raise
+        return default

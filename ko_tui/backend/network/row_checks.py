@@ -12,7 +12,7 @@ from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import ObjectRows, RowBatch, TableRow, row_subject
-from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.network.gateways import rows as gateway_rows
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.written_rows import security_groups
@@ -47,10 +47,15 @@ _KINDS_FOR_ANY_POD = ("Vpc", "VpcEgressGateway", *OVN_NAT_KINDS, *CLUSTER_POLICY
 
 
 def check_rows_of(model: Model, objects: Iterable[ObjectRef]) -> CheckResult:
-    """Check the rows of some objects, and rows with a UUID, without waiting. Raises UnreadError for the database."""
+    """Check the rows of some objects, and rows with a UUID, without waiting.
+
+    Raises UnreadError if the database cannot be read, or if there is no problem but a read has failed.
+    """
     result = check_subjects(model, map(_subject_of, objects), waits=False)
     for error in result.errors:
         if error.source == NORTHBOUND and not error.is_not_saved:
+            raise error
+        if error.is_error and not result.problems:
             raise error
     return result
 
@@ -77,8 +82,6 @@ def pod_subjects(
     """Yield the subjects whose rows can affect the NICs of a pod, and the objects ``blamed`` for its traffic."""
     for nic in nics:
         yield from map(row_subject, ("Pod", "Node", "Subnet"), (nic.pod_key, nic.node, nic.switch))
-        for key in read_or((), service_rows.services_absent_from, model, nic.switch):
-            yield row_subject("Service", key)
     yield from map(_subject_of, blamed)
     yield from RowBatch.of(model, _KINDS_FOR_ANY_POD)
     for kind in _SELECTING_KINDS:
@@ -86,6 +89,9 @@ def pod_subjects(
             yield from _policy_subjects(model, kind, nics)
         except UnreadError:  # their checks report it
             yield from RowBatch.of(model, [kind])
+    for nic in nics:  # last, since it raises UnreadError
+        for key in read_if_available((), service_rows.services_absent_from, model, nic.switch):
+            yield row_subject("Service", key)
 
 
 def _policy_subjects(model: Model, kind: str, nics: Sequence[Endpoint]) -> Iterator[Subject]:

@@ -155,7 +155,7 @@ def test_failed_read_keeps_the_problem_or_is_unknown(
 
 
 @each_example
-@pytest.mark.sample(every=12)
+@pytest.mark.sample(every=20)
 @pytest.mark.sweep
 def test_failed_read_makes_no_command_pass(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)

@@ -14,6 +14,7 @@ from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.state.chassis import node_names
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.model.state.switch_ports import switch_ports
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import gateway_behind, interface_to
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.errors import ClusterError
@@ -120,7 +121,7 @@ def _exit_point(path: PathCapture, receiver: Endpoint) -> CapturePoint | None:
 
 def _gateway_exit_point(cluster: Cluster, path: PathCapture, receiver: Endpoint) -> CapturePoint | None:
     """Return the interface by which a VPC's gateway pod sends the packets out; None if it does not."""
-    gateway = gateway_behind(cluster, receiver.lsp)
+    gateway = read_or(None, gateway_behind, cluster, receiver.lsp)  # the trace reports a failure
     target = path.result.explained.last_packet.get(f"ip{path.packet.family}.dst", "")
     if gateway is None or path.result.continued is not None or target in receiver.ips:
         return None

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
 from functools import partial
+from itertools import chain
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.access.cluster.inventory import describe_incomplete
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.inventory.pod_peers import with_filtered_senders, with_target_backends
@@ -23,7 +25,7 @@ from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.names.lookup import endpoints_on
+from ko_tui.backend.model.names.lookup import inventory_on
 from ko_tui.backend.model.nat import gateway_node, translations
 from ko_tui.backend.model.pods import entered_pods
 from ko_tui.backend.model.ports import nic_of_port
@@ -48,9 +50,9 @@ def check_one_pod(
         subjects: list[Subject] = [Nic.of(nic) for nic in ports if nic and needs_port(nic)]
         subjects += (SubnetGateway.named(Subnet, nic.switch) for nic in nics if nic.switch)
         subjects += (subject for nic in nics for subject in _gateway_subjects(model, nic))
-        subjects += () if cluster.is_past else pod_subjects(model, nics, blamed)
+        rows = () if cluster.is_past else pod_subjects(model, nics, blamed)
         return EndpointChecks(
-            check_subjects(model, subjects),
+            check_subjects(model, chain(subjects, rows)),
             model.namespace,
             entered_pods=entered_pods(model, filter(has_own_netns, nics)),
             is_saved=not cluster.live,
@@ -77,7 +79,8 @@ def trace_one_pod(
     """Trace the connections from and to the NICs of a pod with a ``result``. Errors leave them unknown."""
     connections = PodConnections()
     try:
-        endpoints = endpoints_on(cluster, nics[0].node, cancel)
+        inventory = inventory_on(cluster, nics[0].node, cancel)
+        endpoints = inventory.endpoints
         faulty = [problem.subject.node for problem in result.problems if problem.verdict]
         limit = limit_to_faults(cluster, faulty, result.problems)
         new_tracer = partial(Reachability, cluster, cancel=cancel, reasons=False, nodes=limit)
@@ -97,4 +100,6 @@ def trace_one_pod(
         policies = {(nic.lsp, nic.uid): check.finding(nic) for nic in check.endpoints if nic.key in keys}
     except KoError as error:
         return EndpointTraces(replace(connections, not_checked=error.what))
+    if not inventory.complete:
+        connections = replace(connections, not_checked=describe_incomplete(inventory))
     return EndpointTraces(connections, policies, is_stale=bool(doubts(cluster)), is_stopped=True)

@@ -6,7 +6,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.inventory.pod_peers import with_target_backends
-from ko_tui.backend.model.names.lookup import endpoints_on
+from ko_tui.backend.model.names.lookup import inventory_on
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
@@ -19,4 +19,6 @@ def prefetch_for_pod(cluster: Cluster, nic: Endpoint, cancel: Cancel | None) -> 
     cluster.prefetch_database("sb", cancel=cancel)
     cluster.pool.submit(controller_flags, cluster)
     cluster.pool.submit(list_in_parallel, cluster, ("Namespace", *CHECKED_KINDS, *POLICY_ID_KEYS))
-    cluster.pool.submit(lambda: with_target_backends(cluster, endpoints_on(cluster, nic.node, cancel)))
+    cluster.pool.submit(
+        lambda: with_target_backends(cluster, inventory_on(cluster, nic.node, cancel).endpoints)
+    )

@@ -25,7 +25,7 @@ from ko_tui.backend.commands.status.model import (
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import NORTHBOUND, Model
-from ko_tui.backend.model.names.lookup import endpoints_on
+from ko_tui.backend.model.names.lookup import inventory_on
 from ko_tui.backend.model.nodes import (
     OPEN_VSWITCH,
     NoResponse,
@@ -130,7 +130,8 @@ def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> b
 def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:
     """Return endpoints that include those on some nodes, or all; none if pods may not be listed. Raises KoError."""
     with suppress(ForbiddenError, NotInSnapshotError):  # the comparison reports that
-        return endpoints_on(cluster, min(nodes)) if len(nodes) == 1 else cluster.inventory().endpoints
+        inventory = inventory_on(cluster, min(nodes)) if len(nodes) == 1 else cluster.inventory()
+        return inventory.endpoints
     return ()
 
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
-from ko_tui.backend.access.cluster.inventory import list_inventory
+from ko_tui.backend.access.cluster.inventory import Inventory, list_inventory
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
@@ -130,12 +130,10 @@ def pods_of(cluster: Cluster, namespace: str) -> list[Endpoint]:
     return [nic for pod in pods.value for nic in pod_endpoints(pod) if nic.lsp]
 
 
-def endpoints_on(cluster: Cluster, node: str, cancel: Cancel | None = None) -> Sequence[Endpoint]:
+def inventory_on(cluster: Cluster, node: str, cancel: Cancel | None = None) -> Inventory:
     """Return the pods, NICs and VMs of one node, and all nodes and Services. Raises ClusterError."""
     selector = f"spec.nodeName={node}"
-    return list_inventory(
-        cluster.source, cluster.pool, pods={"field_selector": selector}, cancel=cancel
-    ).endpoints
+    return list_inventory(cluster.source, cluster.pool, pods={"field_selector": selector}, cancel=cancel)
 
 
 def missing_port(port: str, key: str = "") -> NotTraceableError:

@@ -29,7 +29,7 @@ from ko_tui.backend.access.kinds.nat_gateways import (
 )
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.source import PODS, Cancel, NotInSnapshotError, ProgramStartError
+from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError, ProgramStartError
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.state.routes import interface_by_routes, parse_links, route_to
 from ko_tui.backend.model.unread import read_or
@@ -83,14 +83,14 @@ class GatewayPass(Struct, frozen=True):
 
 
 def gateway_behind(cluster: Cluster, port: str) -> tuple[str, KubeObject] | None:
-    """Return kind and pod if a logical port belongs to a gateway of a VPC. Never raises."""
+    """Return kind and pod if a logical port belongs to a gateway of a VPC. Raises ClusterError."""
 
     def find() -> tuple[str, KubeObject] | None:
         name, _, namespace = port.rpartition(".")
         if not name:  # the port of a node
             return None
         # Most ports are not those of a gateway, and some are not those of a pod at all.
-        with suppress(KoError):
+        with suppress(NotFoundError, NotInSnapshotError):
             pod = cluster.source.get(PODS, namespace, name)
             return next(
                 ((_KIND_BY_LABEL[label], pod) for label in pod.labels if label in _KIND_BY_LABEL), None

@@ -13,7 +13,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.ports import known_bindings, known_receiver
 from ko_tui.backend.model.state.static_routes import NODE_PRIORITY
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.diagnosis.endpoint_rules import misses_destination
 from ko_tui.backend.paths.diagnosis.node_rules import too_many_recirculations
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
@@ -177,7 +177,7 @@ def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     if trace.needs_load_balancer:
         return _service_request_leaves(trace)
     finding = _direct_request_leaves(trace) if misses_destination(trace) else None
-    if finding is None or finding.key != "leaves" or not is_up_to_nat_outgoing(trace, model):
+    if finding is None or finding.key != "leaves" or not read_or(False, is_up_to_nat_outgoing, trace, model):
         return finding
     nat_outgoing = has_nat_outgoing(model, trace.source.switch)
     if nat_outgoing is None:
@@ -195,17 +195,18 @@ def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def is_up_to_nat_outgoing(trace: TracedPacket, model: Model) -> bool:
-    """Return whether a node gets a pod's request, with the pod's own address, for an address outside of all subnets."""
+    """Return whether a node gets a pod's request, with the pod's own address, for an address outside of all subnets.
+
+    Raises UnreadError.
+    """
     source = trace.source
     if not trace.goes_to_nodes or trace.is_reply or trace.is_to_node or source.kind not in WORKLOAD_KINDS:
         return False
     if (trace.last_address("src") or trace.packet.ip_src) not in source.ips:
         return False
-    with suppress(UnreadError):  # this only decides the wording
-        return not any(
-            in_networks(trace.packet.ip_dst, subnet.spec.cidr_block) for subnet in model.objects(Subnet)
-        )
-    return False
+    return not any(
+        in_networks(trace.packet.ip_dst, subnet.spec.cidr_block) for subnet in model.objects(Subnet)
+    )
 
 
 def has_nat_outgoing(model: Model, name: str) -> bool | None:

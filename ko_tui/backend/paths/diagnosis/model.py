@@ -90,9 +90,9 @@ class Diagnosis(Struct, frozen=True):
         return [finding for finding in self.findings if finding.verdict is None]
 
     @property
-    def has_difference(self) -> bool:
-        """Whether the packet's way depends on a row that does not match its Kubernetes object."""
-        return any("difference" in finding.facts for finding in self.findings)
+    def may_have_difference(self) -> bool:
+        """Whether the packet's way depends on a row that does not match its object, or a failed read may hide one."""
+        return any("difference" in finding.facts or finding.key == "unread" for finding in self.findings)
 
     @property
     def cause_object(self) -> ObjectRef | None:

@@ -14,7 +14,7 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.rows import address_set
 from ko_tui.backend.model.state.static_routes import ignored_routes
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_port, other_vpc
 from ko_tui.backend.paths.diagnosis.exit_rules import is_up_to_nat_outgoing, leaves_ovn, rerouting_policy
 from ko_tui.backend.paths.diagnosis.kernel_rules import may_leave_by_other_nic
@@ -96,7 +96,7 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
 def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem of the gateway of the sender's subnet, for a packet that needs it to leave the cluster."""
     router = _looping_router(trace, model)
-    is_leaving = leaves_ovn(trace, model) and is_up_to_nat_outgoing(trace, model)
+    is_leaving = leaves_ovn(trace, model) and read_if_available(False, is_up_to_nat_outgoing, trace, model)
     if not is_leaving and (not router or rerouting_policy(trace, router)):
         return None
     from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway

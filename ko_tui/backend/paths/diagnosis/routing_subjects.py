@@ -16,7 +16,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import Routing
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.route_rules import are_peers
@@ -93,7 +93,7 @@ def _gateways(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[O
     for kind in ("VpcEgressGateway", *(OVN_NAT_KINDS if has_external_port and not is_translated else ())):
         yield from (
             ObjectRef(kind, item.name, namespace=item.namespace)
-            for item in read_or((), model.objects, KINDS[kind])
+            for item in read_if_available((), model.objects, KINDS[kind])
         )
 
 
@@ -102,7 +102,7 @@ def _ignored_vpcs(model: Model, routing: Routing) -> Iterator[ObjectRef]:
     from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, route_match
     from ko_tui.backend.network.writers.vpcs import own_routes  # loads most writers
 
-    for vpc in (vpc for vpc in read_or((), model.objects, Vpc) if vpc.name in routing.routers):
+    for vpc in (vpc for vpc in read_if_available((), model.objects, Vpc) if vpc.name in routing.routers):
         rules = [(POLICY, policy.priority, policy.match) for policy in vpc.spec.policy_routes]
         rules += [(ROUTE, *route_match(route.prefix, route.policy)) for route in own_routes(vpc)]
         if any(

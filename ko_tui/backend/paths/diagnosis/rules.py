@@ -152,7 +152,7 @@ def decide(
     After a failed read, or on stale data, a good verdict is unknown. A rule that crashes gives a note: see
     ``collecting_crashes``.
     """
-    errors: list[UnreadError] = []
+    errors = list(trace.observed.unread)
     findings = list(_apply_rules(rules or RULES, trace, model, errors))
     if findings[-1].verdict not in (Verdict.DROPPED, Verdict.PARTLY) and findings[-1].key != TO_ITSELF:
         errors += trace.checked[model].errors if model in trace.checked else ()

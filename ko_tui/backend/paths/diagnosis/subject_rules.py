@@ -16,7 +16,7 @@ from ko_tui.backend.model.nat import floating_ips
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import known_bindings, known_receiver, nic_of_port
 from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
+from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
@@ -141,12 +141,7 @@ def _nic_of(name: str, model: Model) -> Endpoint | None:
     port = known_bindings(model).ports.get(name)
     if port is None or port.type:
         return None
-    try:
-        return nic_of_port(model, name)
-    except UnreadError as error:
-        if error.withholds_verdict:
-            raise
-        return None
+    return read_if_available(None, nic_of_port, model, name)
 
 
 def _receivers(trace: TracedPacket) -> Sequence[str]:
@@ -160,7 +155,7 @@ def _migrating_receivers(trace: TracedPacket, model: Model) -> Sequence[str]:
     return [
         port
         for port in known_bindings(model).activated
-        for rule in read_or((), floating_ips, model, port)
+        for rule in read_if_available((), floating_ips, model, port)
         if rule.external == trace.packet.ip_dst
     ]
 

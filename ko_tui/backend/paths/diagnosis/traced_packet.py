@@ -10,6 +10,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
@@ -43,6 +44,7 @@ class Observations(Struct, frozen=True):
     notes: tuple[Finding, ...] = ()
     ecmp: EcmpSplit | None = None
     gateway: GatewayPass | None = None
+    unread: tuple[UnreadError, ...] = ()
     is_affinity_repeat: bool = False  # the first packet only selected an endpoint; this is its retransmission
 
 

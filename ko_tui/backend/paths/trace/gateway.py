@@ -7,6 +7,7 @@ import ipaddress
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.pods import FROM_VPC, GatewayPass, gateway_behind, read_gateway_pass
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -22,7 +23,10 @@ def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None
     trace = result.traced
     target = trace.last_address() or packet.ip_dst
     port = _forwarding_port(result, target)
-    behind_port = gateway_behind(cluster, port) if port else None
+    try:
+        behind_port = gateway_behind(cluster, port) if port else None
+    except KoError as error:
+        return result.with_observations(unread=(UnreadError.of(error, "Pod"),))
     if behind_port is None:
         return result
     kind, pod = behind_port

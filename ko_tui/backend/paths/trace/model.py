@@ -245,7 +245,7 @@ class TraceResult(Struct, frozen=True, dict=True):
     def works(self) -> bool | None:
         """Whether the packet arrives, and its reply if that was traced; None if that is unknown."""
         whole = self.whole
-        if whole.verdict is Verdict.LEFT and self.diagnosis.has_difference:
+        if whole.verdict is Verdict.LEFT and self.diagnosis.may_have_difference:
             return None  # it lacks a translation or a route, which something outside of OVN may make up for
         if whole.verdict in (Verdict.DELIVERED, Verdict.LEFT, Verdict.REPLIED):
             reply = self.return_path

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.inventory.pod_checks import check_one_pod
+from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.what_if.writers import WRITERS
 from ko_tui.backend.model import model, releases
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError
@@ -17,6 +18,7 @@ from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.ovn.packet import split_port
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows, row_differences
+from tests.support.read_failures import hiding_reads
 from tests.support.row_changes import VENDOR, Change, altered, detached, with_vip, without
 
 BALANCER = "Load_Balancer"
@@ -95,6 +97,12 @@ def test_pod_depends_on_a_service_that_its_switch_lacks(cluster: ChangedCluster)
     nics = [nic for nic in cluster.session.inventory().endpoints if nic.key == "default/client"]
     findings = check_one_pod(cluster.session, nics).findings(nics[0])
     assert "drift.service" in {finding.key for finding in findings}
+
+
+@pytest.mark.sweep
+def test_failed_read_does_not_hide_a_detached_balancer(cluster: ChangedCluster) -> None:
+    detached(SWITCH, "ovn-default", OWN)(cluster)
+    assert not hiding_reads(cluster.session, Why("default/client"))
 
 
 def test_old_port_is_noted(cluster: ChangedCluster) -> None:
