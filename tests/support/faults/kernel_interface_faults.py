@@ -26,6 +26,7 @@ from tests.support.faults.traffic import (
     datagrams,
     lossless_upload,
     pings,
+    retried_upload,
     stop,
 )
 from tests.support.lab.topology import CONTROL, WORKER, WORKER2
@@ -95,7 +96,7 @@ FAULTS = (
     case(
         "netem in the client loses part of an upload",
         f"{WEB_0} {WEB_1_IP} tcp {PORT}",
-        lossless_upload(WEB_1_IP, 20_000),
+        retried_upload(WEB_1_IP, 20_000),
         serving(WEB_1, "tcp"),
         Change(WEB_0, "tc qdisc add dev eth0 root netem corrupt 30%", "tc qdisc del dev eth0 root"),
         loss=Loss(CONTROL, "pod", "netem", "web-1 drops the packets that netem corrupts in web-0."),

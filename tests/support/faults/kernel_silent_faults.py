@@ -24,11 +24,11 @@ from tests.support.faults.kernel_cases import (
 from tests.support.faults.table import NO_WIRE, WIRE
 from tests.support.faults.traffic import (
     PORT,
-    Traffic,
     connections,
     datagrams,
     perl,
     pings,
+    retried_upload,
     small_and_large_pings,
     stream,
 )
@@ -50,7 +50,6 @@ send $socket, "log", 0 for 1 .. 2000"""
 _FULL_SOCKET = Change(WEB_0, f"kill -STOP $(cat /tmp/fault-udp.pid); {perl(_BURST, PORT)}")
 _REPLY_STATE = f"src {WORKER2_IP} dst {WORKER_IP} proto esp spi 0x1002"
 _UPLOAD = stream(WEB_0_IP, up=20_000)
-_RETRANSMISSIONS = "$(awk '/^Tcp: [0-9]/ {print $13}' /proc/net/snmp)"
 
 
 def _route(node: str, address: str, options: str) -> Change:
@@ -182,9 +181,7 @@ FAULTS = (
     case(
         "the network loses a fifth of an upload",
         f"{CLIENT} {WEB_0} tcp {PORT}",
-        Traffic(
-            _UPLOAD.sends, f"before={_RETRANSMISSIONS}; {_UPLOAD.check} && [ $before = {_RETRANSMISSIONS} ]"
-        ),
+        retried_upload(WEB_0_IP, 20_000),
         serving(WEB_0, "tcp"),
         segmenting_nic(WORKER),
         Change(

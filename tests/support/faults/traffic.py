@@ -66,6 +66,20 @@ for (1 .. $count) {
 """
 """One TCP connection with up to five requests a second. Fails unless all are answered within the timeout."""
 
+_RETRIED_UPLOAD = r"""
+use IO::Socket::IP;
+use Socket qw(IPPROTO_TCP TCP_USER_TIMEOUT);
+my ($address, $port, $size, $seconds) = @ARGV;
+alarm $seconds; $SIG{PIPE} = "IGNORE";
+while (1) {
+    select undef, undef, undef, 0.2;
+    my $server = IO::Socket::IP->new(PeerHost => $address, PeerPort => $port, Timeout => 4) or next;
+    setsockopt $server, IPPROTO_TCP, TCP_USER_TIMEOUT, 4000 or die $!;
+    select undef, undef, undef, 0.2 while syswrite $server, "1 " . "x" x $size . "\n" and <$server>;
+}
+"""
+"""Like ``_STREAM``, but connects again when data is not acknowledged within 4 seconds."""
+
 _DATAGRAMS = r"""
 use IO::Socket::IP;
 my ($address, $port, $count, $size, $word) = @ARGV;
@@ -145,6 +159,11 @@ def lossless_upload(address: str, size: int) -> Traffic:
     upload = stream(address, up=size)
     count = "$(nstat -asz TcpRetransSegs | awk '/Tcp/{print $2}')"
     return Traffic(upload.sends, f"before={count}; {upload.check}; [ $before = {count} ]")
+
+
+def retried_upload(address: str, size: int) -> Traffic:
+    """Return a ``lossless_upload`` that keeps sending under random loss, where TCP's backoff can silence a stream."""
+    return Traffic(perl(_RETRIED_UPLOAD, address, PORT, size, SECONDS), lossless_upload(address, size).check)
 
 
 def datagrams(address: str, port: int = PORT, size: int = 40, *, replies: bool = True) -> Traffic:

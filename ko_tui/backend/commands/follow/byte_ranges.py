@@ -64,15 +64,28 @@ class SegmentIndex:
 
 
 def with_pieces(selected: set[PacketId], packets: Sequence[ObservedPacket]) -> set[PacketId]:
-    """Return the ``selected`` packets, those that they were joined to, and those that they were split into."""
-    segments = {segment for segment in map(Segment.of, packets) if segment.length}
+    """Return the ``selected`` packets, those that they were joined to, and those that they were split into.
+
+    Other transmissions of the same data are left out, since not every capture may have been running at their time.
+    """
+    places: dict[Segment, set[object]] = {}
+    for packet in packets:
+        places.setdefault(Segment.of(packet), set()).add(packet.place)
+    family = 6 if packets and ":" in packets[0].source else 4
+
+    def wholes(piece: Segment, index: SegmentIndex) -> list[Segment]:
+        return [
+            whole
+            for whole in index.carrying(piece.start)
+            if whole.distance_to(piece, family) is not None and places[whole].isdisjoint(places[piece])
+        ]
+
+    segments = {segment for segment in places if segment.length}
     inside = {segment for segment in segments if segment.id in selected}
     outside = SegmentIndex(segments - inside)
-    inside |= {joined for segment in inside for joined in outside.carrying(segment.start)}
+    inside |= {joined for segment in inside for joined in wholes(segment, outside)}
     index = SegmentIndex(inside)
-    return selected | {
-        segment.id for segment in segments if segment in inside or index.carrying(segment.start)
-    }
+    return selected | {segment.id for segment in segments if segment in inside or wholes(segment, index)}
 
 
 def find_pieces(packets: Sequence[ObservedPacket], family: int) -> set[ObservedPacket]:

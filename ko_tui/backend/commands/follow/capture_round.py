@@ -33,6 +33,7 @@ READY_SECONDS = 15.0  # for all captures to start, or to end
 LATE_SECONDS = 0.5  # for a node to report a packet; four times as long if it is busy
 _TRANSIT_SECONDS = 0.4  # for a packet to reach the next point
 _RETRANSMIT_SECONDS = 2.5  # for a client to retransmit its first packet
+_STALL_SECONDS = 2.5  # for a retransmission to end a stall, and for its arrival to be reported
 _SPARE_PACKETS = 2  # a better estimate of a node's clock can move the first packets before the start
 
 
@@ -73,6 +74,7 @@ class CaptureRound:
         # Packets count if they are first seen in this period of time.monotonic().
         self._start = inf
         self._end = inf
+        self._stalled_since = inf
         self._overflowed = False
 
     def run(self) -> list[PathCapture]:
@@ -138,7 +140,7 @@ class CaptureRound:
         counts = [max(len(path.sent), len(path.replies[0])) for path in self._paths]
         if not any(counts):
             return elapsed > (self._options.seconds or IDLE_SECONDS)
-        if any(map(is_stalled, self._paths)):
+        if self._stays_stalled():
             return True
         if elapsed < _RETRANSMIT_SECONDS and any(map(_is_connecting, self._paths)):
             return False
@@ -148,6 +150,12 @@ class CaptureRound:
             return False
         # At first every endpoint of a Service needs enough packets; later their total will do.
         return (sum(counts) if elapsed > IDLE_SECONDS / 2 else min(counts)) >= ENOUGH + _SPARE_PACKETS
+
+    def _stays_stalled(self) -> bool:
+        """Return whether a stall has lasted. Random loss causes short ones, as does a packet that is under way."""
+        now = time.monotonic()
+        self._stalled_since = min(self._stalled_since, now) if any(map(is_stalled, self._paths)) else inf
+        return now - self._stalled_since >= _STALL_SECONDS
 
     def _wait(self, is_done: Callable[[], bool], seconds: float) -> None:
         """Count and report the packets as they arrive, until ``is_done``, the timeout, or cancellation."""

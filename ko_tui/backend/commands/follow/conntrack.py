@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.model import cause
@@ -14,6 +17,16 @@ from ko_tui.util.regex import regex
 
 _ZONE = regex(r"(?m)^(\S+) (\d+)$")
 _ZONE_LIMIT = regex(r"(?m)^zone=(\d+),limit=(\d+),count=(\d+)")
+_NEARLY_FULL = 0.8
+_MAX_READS = 5
+
+
+class _Usage(NamedTuple):
+    """The connections in a zone, or in the whole table. A limit of 0 means none."""
+
+    used: int
+    limit: int
+    zone: str = ""
 
 
 def tracked_endpoints(cluster: Cluster, plan: TracePlan) -> dict[int, str]:
@@ -46,24 +59,44 @@ def tracked_endpoints(cluster: Cluster, plan: TracePlan) -> dict[int, str]:
 def check_conntrack_table(cluster: Cluster, node: str) -> Finding | None:
     """Return a finding if the conntrack table of a node's kernel is full."""
     kernel = Kernel.of_node(cluster, node)
-    values = [kernel.sysctl(cluster, f"net.netfilter.nf_conntrack_{name}") for name in ("count", "max")]
-    used, limit = (int(value) if value and value.isdecimal() else 0 for value in values)
-    return cause("conntrack_full", node=node, used=used, limit=limit) if 0 < limit <= used else None
+
+    def read() -> list[_Usage]:
+        values = [kernel.sysctl(cluster, f"net.netfilter.nf_conntrack_{name}") for name in ("count", "max")]
+        used, limit = (int(value) if value and value.isdecimal() else 0 for value in values)
+        return [_Usage(used, limit)]
+
+    full = next(_at_limit(read), None)
+    return cause("conntrack_full", node=node, used=full.used, limit=full.limit) if full else None
 
 
 def check_conntrack_zones(cluster: Cluster, node: str, result: TraceResult) -> Finding | None:
     """Return a finding if a conntrack zone that a traced packet may use is at its limit (ovs-dpctl(8))."""
     kernel = Kernel.of_node(cluster, node)
-    limits = kernel.read(cluster, "ovs-appctl", "--timeout=5", "dpctl/ct-get-limits")
-    for zone, limit, used in _ZONE_LIMIT.findall(limits or ""):
-        if not 0 < int(limit) <= int(used):
-            continue
+
+    def read() -> list[_Usage]:
+        limits = kernel.read(cluster, "ovs-appctl", "--timeout=5", "dpctl/ct-get-limits") or ""
+        return [_Usage(int(used), int(limit), zone) for zone, limit, used in _ZONE_LIMIT.findall(limits)]
+
+    for used, limit, zone in _at_limit(read):
         port = next(
             (port for port, number in _zones_by_port(cluster, kernel).items() if number == zone), zone
         )
         if not _is_port_of_other_pod(cluster, port, result):
             return cause("zone_full", node=node, port=port, used=used, limit=limit)
     return None
+
+
+def _at_limit(read: Callable[[], list[_Usage]]) -> Iterator[_Usage]:
+    """Yield each full table or zone once. Read again while one is nearly full: an entry may just have expired."""
+    full = set()
+    for _ in range(_MAX_READS):
+        suspects = [usage for usage in read() if 0 < usage.limit * _NEARLY_FULL <= usage.used]
+        for usage in suspects:
+            if usage.used >= usage.limit and usage.zone not in full:
+                full.add(usage.zone)
+                yield usage
+        if all(usage.zone in full for usage in suspects):
+            return
 
 
 def _is_port_of_other_pod(cluster: Cluster, port: str, result: TraceResult) -> bool:

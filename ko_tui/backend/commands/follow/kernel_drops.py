@@ -261,6 +261,11 @@ class KernelDrops(Struct):
                 return cause("checksum_offload", name=receiver.name, sender=kernel.name, interface=interface)
         return cause("checksum", name=receiver.name)
 
+    def corrupts_own_packets(self, name: str) -> bool:
+        """Return whether netem corrupts what a pod sends."""
+        kernel = self.kernels.get(name)
+        return kernel is not None and self._corrupts_packets(kernel, kernel.interface)
+
     def _corrupts_packets(self, kernel: Kernel, interface: str) -> bool:
         if KernelCounter("qdisc", "netem", interface) not in self.before.get(kernel.name, {}):
             return False

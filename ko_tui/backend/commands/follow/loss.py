@@ -44,6 +44,8 @@ def find_loss(path: PathCapture, evidence: LossEvidence) -> Finding | None:
     if leg is None and path.requests[last] and not path.server_replies:
         return check_interfaces(path, evidence) or _loss_without_replies(path, evidence)
     if leg := leg or _first_lossy_leg(path, is_reply=True):
+        if corruption := _loss_by_corruption(leg, evidence):
+            return corruption
         return _loss_at_full_speed(leg, evidence) if path.is_full_speed else _loss_on(leg, evidence)
     return (
         check_interfaces(path, evidence)
@@ -133,6 +135,17 @@ def _has_ended_early(leg: Leg, end: int) -> bool:
 
 def _loss_on(leg: Leg, evidence: LossEvidence) -> Finding:
     return _gap(leg).caused_by(explain_leg(leg, evidence))
+
+
+def _loss_by_corruption(leg: Leg, evidence: LossEvidence) -> Finding | None:
+    """Return the larger loss at the receiver of corrupted packets. Those with a damaged header are lost earlier."""
+    sender = leg.path.points[-1 if leg.is_reply else 0]
+    if not evidence.kernels.corrupts_own_packets(sender.name):
+        return None
+    loss = check_ignored_packets(leg.path, evidence)
+    if loss is None or loss.key != "follow.checksum_netem":
+        return None
+    return loss if Gap.of(loss).lost > len(leg.missing) else None
 
 
 def _loss_at_full_speed(leg: Leg, evidence: LossEvidence) -> Finding | None:

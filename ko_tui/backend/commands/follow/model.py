@@ -72,6 +72,11 @@ class ObservedPacket(Struct, frozen=True):
     icmp: IcmpHeader | None = None
     enters_tunnel: bool = False  # it was seen at a tunnel device, leaving Open vSwitch
 
+    @property
+    def place(self) -> tuple[object, ...]:
+        """Where it was seen, and in which direction. One transmission passes each place once."""
+        return self.node, self.interface, self.tunnel_to, self.enters_tunnel, self.source, self.target
+
     @classmethod
     def from_decoded(
         cls,

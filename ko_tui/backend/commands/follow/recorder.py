@@ -88,8 +88,7 @@ class PacketRecorder:
         packets = []
         for packet in self.packets:
             # UDP packets may all have the same ID. Those at one place are then distinguished by their order.
-            place = (packet.node, packet.interface, packet.tunnel_to, packet.enters_tunnel)
-            key = (place, packet.source, packet.target, packet.id)
+            key = (packet.place, packet.id)
             if repeats[key]:
                 identification, sequence = packet.id
                 packet = replace(packet, id=(identification + (repeats[key] << 32), sequence))
