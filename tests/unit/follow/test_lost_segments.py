@@ -5,12 +5,15 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator, Sequence
 from contextlib import closing
+from unittest import mock
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.capture.decode import decode
 from ko_tui.backend.commands.capture.pcap import CapturedPacket
+from ko_tui.backend.commands.follow import capture_round
+from ko_tui.backend.commands.follow.byte_ranges import with_pieces
 from ko_tui.backend.commands.follow.counts import count_packets
 from ko_tui.backend.commands.follow.model import Gap, ObservedPacket, PathCapture
 from ko_tui.backend.commands.follow.query import follow_result
@@ -157,6 +160,34 @@ def test_pieces_may_be_joined_across_segments(session: Cluster) -> None:
     sent = [(10, FIRST, 3 * MSS), (13, FIRST + 3 * MSS, 3 * MSS)]
     arrived = [(10 + n, FIRST + n * MSS, 2 * MSS) for n in (0, 2, 4)]
     assert follow_result([followed(session, sent, arrived)]).ok is True
+
+
+@pytest.mark.parametrize("lost", range(3))
+def test_a_retransmission_does_not_select_its_original_from_before_the_round(lost: int) -> None:
+    again = captured("a", "c", (20, FIRST + lost * MSS, MSS))
+    assert with_pieces({again.id}, [captured("a", "c", (10, FIRST, 3 * MSS)), again]) == {again.id}
+
+
+@pytest.mark.parametrize("selected", range(3))
+def test_a_piece_selects_those_that_it_was_joined_to(selected: int) -> None:
+    pieces = [captured("a", "c", piece) for piece in stream(3)]
+    seen = [*pieces, captured("b", "s", (10, FIRST, 3 * MSS))]
+    assert with_pieces({pieces[selected].id}, seen) == {piece.id for piece in pieces}
+
+
+def test_only_a_lasting_stall_ends_a_round(session: Cluster) -> None:
+    sent = [*HANDSHAKE, *((20 + n, FIRST, MSS) for n in range(3))]
+    stalled = followed(session, sent, HANDSHAKE)
+    recovered = followed(session, sent, [*HANDSHAKE, sent[-1]])
+    paths = [stalled]
+    capture = capture_round.CaptureRound(mock.Mock(), paths, capture_round.RoundOptions())
+    ends = []
+    with mock.patch.object(capture_round, "time") as clock:
+        for seconds, path in ((0, stalled), (1, recovered), (3, stalled), (6, stalled)):
+            clock.monotonic.return_value = seconds
+            paths[0] = path
+            ends.append(capture._has_seen_enough())
+    assert ends == [False, False, False, True]
 
 
 def test_every_fifth_segment_is_a_loss_at_full_speed(session: Cluster) -> None:

@@ -1,0 +1,27 @@
+"""A conntrack table or zone at its limit, whose count dips whenever an entry expires."""
+
+from __future__ import annotations
+
+from unittest import mock
+
+import pytest
+
+from ko_tui.backend.commands.follow.conntrack import check_conntrack_table, check_conntrack_zones
+from ko_tui.backend.commands.follow.kernel import Kernel
+from tests.support.followed_paths import Node
+
+pytestmark = pytest.mark.parametrize(
+    ("counts", "is_full"), [([10], True), ([9, 9, 10], True), ([9] * 5, False), ([3], False)]
+)
+
+
+def test_table(counts: list[int], is_full: bool) -> None:
+    outputs = [str(value) for count in counts for value in (count, 10)]
+    with mock.patch.object(Kernel, "read", side_effect=outputs):
+        assert bool(check_conntrack_table(Node({}), "a")) is is_full
+
+
+def test_zone(counts: list[int], is_full: bool) -> None:
+    outputs = [f"default limit=0\nzone=18,limit=10,count={count}\n" for count in counts]
+    with mock.patch.object(Kernel, "read", side_effect=[*outputs, "client.default 18\n"]):
+        assert bool(check_conntrack_zones(Node({}), "a", mock.MagicMock())) is is_full
