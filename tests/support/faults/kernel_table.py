@@ -74,9 +74,6 @@ _KEYS = {
     "a client's firewall drops the replies": "follow.iptables_rule",
 }
 
-# follow finds neither place nor cause here, since it does not watch the node that drops the replies.
-KNOWN_MISS = "kube-proxy drops replies that return by another node"
-
 FAULTS = tuple(
     replace(fault, key=_KEYS[fault.name])
     for fault in (

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.commands.follow.query import follow_result
-from tests.support.faults.kernel_table import FAULTS, HEALTHY, KNOWN_MISS
+from tests.support.faults.kernel_table import FAULTS, HEALTHY
 from tests.support.faults.making import Fault, found, problem
 from tests.support.faults.recording import Recording
 from tests.support.faults.replay import ReplayedSource, replayed_session
@@ -19,13 +19,11 @@ ALSO_SHOWN = {
 
 @pytest.mark.parametrize("fault", [*FAULTS, *HEALTHY], ids=lambda fault: fault.name)
 @pytest.mark.sweep
-def test_recorded_run(fault: Fault, request: pytest.FixtureRequest) -> None:
+def test_recorded_run(fault: Fault) -> None:
     recording = Recording.load(fault.name)
     source = ReplayedSource(recording)
     with replayed_session(source, recording) as session:
         paths, text = found(session, fault)
     assert follow_result(paths).ok is (not fault.cause), text
-    if fault.name == KNOWN_MISS:
-        request.applymarker(pytest.mark.xfail(strict=True, reason="follow finds neither place nor cause"))
     assert not problem(fault, paths, text), f"Requests that the recording lacks: {sorted(source.unrecorded)}"
     assert ALSO_SHOWN.get(fault.name, "") in text

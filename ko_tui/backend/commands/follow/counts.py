@@ -319,7 +319,8 @@ def _set_points(
 ) -> None:
     """Store the ends of the path and all points with packets, in order, each with its packets.
 
-    The tunnel device behind a NIC with packets is a point too, even if it saw none.
+    The tunnel device behind a NIC with packets is a point too, even if it saw none. So is ovn0 of a node that has to
+    route the replies.
     """
     first, last = _ends(path.points, requests)
     nodes = _nodes_in_order(first.node, hops)
@@ -337,9 +338,20 @@ def _set_points(
         for point in with_packets
         if point.kind == "tunnel" and (device := _tunnel_device(interfaces, point.node))
     }
+    devices |= _ports_for_replies(last, requests, replies, interfaces)
     path.points = sorted({first, last, *with_packets, *devices}, key=position)
     path.requests = [requests.get(point, {}) for point in path.points]
     path.replies = [replies.get(point, {}) for point in path.points]
+
+
+def _ports_for_replies(
+    last: CapturePoint, requests: _PacketsByPoint, replies: _PacketsByPoint, interfaces: PointsByInterface
+) -> set[CapturePoint]:
+    """Return ovn0 of the nodes that receive the replies in place of the node that routed the requests out."""
+    if last.kind != "outside" or replies.get(last) or not any(point.kind == "node" for point in requests):
+        return set()
+    entries = {point.node for point, packets in replies.items() if point.kind == "outside" and packets}
+    return {port for node in entries for port in interfaces[node].values() if port and port.kind == "node"}
 
 
 def _rank_in_node(point: CapturePoint, kinds: Sequence[str]) -> int:

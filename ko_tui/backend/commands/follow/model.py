@@ -174,11 +174,13 @@ class PathCapture(Struct):
     def server_replies(self) -> PacketSizes:
         """The replies at the last point that was watched.
 
-        Replies from outside may enter the cluster by any node, so those that reach the client count too.
+        Replies from outside may enter the cluster by any node, so those that reach the client count too. Where nodes
+        route them, those at any point do.
         """
         last = self.watched[-1]
         may_enter_elsewhere = self.points[last].kind == "outside" and not self.refused
-        return self.replies[last] or (self.replies[0] if may_enter_elsewhere else {})
+        elsewhere = max(self.replies, key=len) if self.is_routed_by_node else self.replies[0]
+        return self.replies[last] or (elsewhere if may_enter_elsewhere else {})
 
     @property
     def is_routed_by_node(self) -> bool:

@@ -66,11 +66,16 @@ class WatchedNodes(Struct, frozen=True):
     counters_read_at: float  # time.monotonic()
 
 
-def prepare_nodes(cluster: Cluster, paths: Sequence[PathCapture], cancel: Cancel) -> WatchedNodes:
-    """Read the nodes that the paths may pass, at most MAX_NODES. Raises ClusterError if none can be read."""
+def prepare_nodes(
+    cluster: Cluster, paths: Sequence[PathCapture], cancel: Cancel, others: Sequence[str] = ()
+) -> WatchedNodes:
+    """Read the nodes that the paths may pass, then ``others``, at most MAX_NODES in all.
+
+    Raises ClusterError if none can be read.
+    """
     nodes = nodes_to_watch(cluster, paths)
     unwatched = dict.fromkeys(nodes[MAX_NODES:], tr("at most {most} nodes are watched", most=MAX_NODES))
-    nodes = nodes[:MAX_NODES]
+    nodes = list(dict.fromkeys([*nodes, *others]))[:MAX_NODES]
     without_vswitchd = nodes_with(cluster, SwitchSilent, nodes)
     points = {point for path in paths for point in path.points} | {
         CapturePoint("node", node, "") for node in nodes

@@ -36,6 +36,7 @@ from ko_tui.backend.commands.follow.unchecked import collecting_unchecked, relev
 from ko_tui.backend.commands.operations.temporary.run import require_write_access
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Finding, OnText, quiet
+from ko_tui.backend.model.state.chassis import node_names
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.run import run_trace
@@ -112,7 +113,26 @@ def follow(
     if not (probe or seconds) and _has_new_endpoints(result, paths):
         return follow(cluster, result, cancel=cancel, on_text=on_text, on_counts=on_counts)
     _conclude(captured, nodes, rate)
-    return tuple(captured)
+    return tuple(captured if probe or seconds else _search_replies(captured[0], nodes, options) or captured)
+
+
+def _search_replies(path: PathCapture, watched: WatchedNodes, options: RoundOptions) -> list[PathCapture]:
+    """Capture again on all nodes if replies to a pod's own address are missing, since any node may receive them.
+
+    Return no paths unless that shows where they are lost.
+    """
+    if path.loss is None or path.loss.key != "follow.not_masqueraded":
+        return []
+    cluster = watched.evidence.cluster
+    with path.recording_unread("tcpdump"):
+        if others := sorted(set(node_names(cluster).values()) - {*watched.interfaces, *watched.unwatched}):
+            paths = expected_paths(cluster, path.result)
+            nodes = prepare_nodes(cluster, paths, watched.evidence.cancel, others)
+            captured, rate = _capture_traffic(nodes, paths, options)
+            if captured[0].loss and any(captured[0].replies):
+                _conclude(captured, nodes, rate)
+                return captured
+    return []
 
 
 def _check_source_port(path: PathCapture, nodes: WatchedNodes, probe: bool) -> Finding | None:
