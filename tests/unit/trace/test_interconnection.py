@@ -50,7 +50,7 @@ def test_the_verdict_is_that_of_the_whole_way(zones: Path, capsys: pytest.Captur
     there = ["--continue-in", f"{zones}/az2-sb.db"]
     assert main([*words, "80", *there]) == 0
     said = capsys.readouterr().out
-    assert "In cluster az2-sb.db: OVN allows it to reach web.default" in said
+    assert "In cluster az2-sb.db: OVN allows it to reach default/web" in said
     assert said.index("router ovn-cluster egress") < said.index("switch az2-sb.db: ts1 ingress")
     assert main([*words, "8080", *there, "--json"]) == 1
     made = json.loads(capsys.readouterr().out)
