@@ -17,6 +17,7 @@ from pathlib import Path
 from tests.support.lab import central, topology
 from tests.support.lab.api.execution import Command
 from tests.support.lab.api.runtime import Runtime, Sandbox
+from tests.support.lab.api.server import ApiServer
 from tests.support.lab.api.store import Object, at
 from tests.support.lab.big import nodes, objects
 from tests.support.lab.big.many_rules import ManyRules
@@ -24,6 +25,7 @@ from tests.support.lab.big.rows import NorthboundRows, chassis_rows, claims
 from tests.support.lab.big.shape import Shape
 from tests.support.lab.central_pods import ClusterRuntime
 from tests.support.lab.cluster import Database, Lab
+from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import Place, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import DEFAULT_VPC, NAMESPACE, NODES, WORKER
@@ -149,6 +151,10 @@ class BigLab(RunningLab):
         self.patch(
             "Vpc", DEFAULT_VPC, "", partial(_extend_status, "subnets", [s.name for s in self.shape.subnets])
         )
+
+    def _server(self) -> ApiServer:
+        """Return the lab's own API server, also with KUBEBUILDER_ASSETS: objects loaded in bulk do not reach etcd."""
+        return ApiOnlyLab._server(self)
 
     def _add_nodes(self) -> None:
         entries, _ = self.server.store.all(self.server.controllers.pods, NAMESPACE)
