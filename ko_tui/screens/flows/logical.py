@@ -219,7 +219,9 @@ class FlowsScreen(BrowserScreen[Twins]):
         if rule and is_new and _decides(rule) and "connections" not in self.tasks:
             self._evaluate(rule, partial(self._add_use, rule))
 
-    def _evaluate(self, rule: Twins, on_result: Callable[[RuleUse], None]) -> None:
+    def _evaluate(self, rule: Twins, on_result: Callable[[RuleUse], None], label: str = "") -> None:
+        """Find the connections of a rule. Esc stops that only with a ``label``, which is for requested work."""
+
         def find(session: Cluster, _cancel: Cancel) -> RuleUse:
             from ko_tui.backend.paths.reach.rule_use import find_rule_use  # loads the engine
 
@@ -230,7 +232,7 @@ class FlowsScreen(BrowserScreen[Twins]):
             "connections",
             find,
             on_result,
-            label=tr("evaluating the flows"),
+            label=label,
             on_error=lambda error: self.notices.warn(error.what),
         )
 
@@ -247,7 +249,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         elif use := self.loaded.rules.uses.get(rule):
             self._trace_example(rule, use)
         else:
-            self._evaluate(rule, partial(self._trace_example, rule))
+            self._evaluate(rule, partial(self._trace_example, rule), tr("evaluating the flows"))
 
     def _trace_example(self, rule: Twins, use: RuleUse) -> None:
         self._add_use(rule, use)
