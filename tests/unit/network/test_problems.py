@@ -154,7 +154,14 @@ def test_failed_read_keeps_the_problem_or_is_unknown(
         assert problem.key in found or any(error.is_error for error in result.errors), read
 
 
-@each_example
+_WHOLE_NODE = (pytest.mark.slow, pytest.mark.timeout(900))  # why checks a whole node, once for each read
+
+
+@pytest.mark.parametrize(
+    "example",
+    [pytest.param(each, marks=_WHOLE_NODE if each.pod.startswith("node/") else ()) for each in EXAMPLES],
+    ids=str,
+)
 @pytest.mark.sample(every=20)
 @pytest.mark.sweep
 def test_failed_read_makes_no_command_pass(cluster: ChangedCluster, example: Example) -> None:
