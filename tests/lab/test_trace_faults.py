@@ -13,6 +13,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.trace import ovn_trace
 from ko_tui.backend.paths.trace.model import TraceFailedError
 from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.single_packet import NO_QUORUM
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
@@ -153,6 +154,7 @@ def test_a_dead_leader_and_then_no_quorum() -> None:
             assert result.explained.verdict is Verdict.UNKNOWN
             assert result.flows.verdict is Verdict.DELIVERED
             assert "may be stale" in " ".join((result.explained.headline, *result.explained.notes))
-            assert "--no-leader-only" in result.commands[-1].argv
+            # The last member serves ovn-trace only until it detects that it is cut off.
+            assert result.diagnosis.find({NO_QUORUM}) or "--no-leader-only" in result.commands[-1].argv
         finally:
             session.close()
