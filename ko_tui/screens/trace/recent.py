@@ -29,10 +29,9 @@ def remember_trace(screen: WorkerScreen, request: TraceRequest, verdict: str, **
 def recent_traces(screen: WorkerScreen) -> list[ChoiceItem]:
     """Return the traces of the open cluster: named ones first, then the newest."""
     cluster = _cluster_name(screen)
-    entries = [
-        entry for entry in screen.ko.trace_history.entries() if entry.get("cluster", cluster) == cluster
-    ]
-    entries.sort(key=lambda entry: (bool(entry.get("name")), entry.get("at", 0)), reverse=True)
+    newest_first = reversed(screen.ko.trace_history.entries())  # their times are only whole seconds
+    entries = [entry for entry in newest_first if entry.get("cluster", cluster) == cluster]
+    entries.sort(key=lambda entry: not entry.get("name"))
     return [_choice(entry) for entry in entries[:MAX_LISTED]]
 
 

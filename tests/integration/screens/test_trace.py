@@ -22,6 +22,7 @@ from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.render.trace.export import as_text
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
+from ko_tui.screens.trace.recent import recent_traces
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
@@ -289,6 +290,15 @@ async def test_enter_traces_what_the_form_shows(running: Running) -> None:
         await driven.press("escape", *["down"] * 6, "j", "j", "enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "an older one")
         assert driven.app.screen.result.plan.request.destination == "svc/kube-system/kube-dns"
+
+
+async def test_traces_of_the_same_second_are_listed_newest_first(running: Running) -> None:
+    async with running() as driven:
+        driven.app.trace_history.add("a -> named", at=1, name="mine")
+        driven.app.trace_history.add("a -> older", at=2)
+        driven.app.trace_history.add("a -> newer", at=2)
+        lines = [choice.value for choice in recent_traces(driven.app.screen)]
+        assert lines == ["a -> named", "a -> newer", "a -> older"]
 
 
 async def test_a_late_answer_to_an_old_question_is_dropped(running: Running) -> None:
