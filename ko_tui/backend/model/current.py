@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import current_question
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import release_old_facts
 from ko_tui.util.garbage import collect_if_grown
 
 _selected: ContextVar[Model | None] = ContextVar("model", default=None)
@@ -55,5 +56,6 @@ def whole_model(
         update(model)
         yield model
         cluster.cache.put("status model", model)
+        release_old_facts(model)
     cluster.cache.drop_unused()
     collect_if_grown()  # replaced simulators and models have reference cycles

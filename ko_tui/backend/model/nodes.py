@@ -65,6 +65,20 @@ class NoResponse(Struct, frozen=True):
         return cls(why_silent(run.stdout, run.stderr), kind == "not_running", kind == "stuck")
 
 
+class _NodeRead(Struct, frozen=True):
+    """The cache key of a node's fact."""
+
+    function: Callable[..., object]
+    node: str
+    arguments: tuple[object, ...]
+
+
+def release_old_facts(model: Model) -> None:
+    """Let the facts expire that were kept since the last query of their node, such as those of deleted pods."""
+    kept = model.budget.kept if model.budget else ()
+    model.cluster.cache.release(lambda key: isinstance(key, _NodeRead) and key.node not in kept)
+
+
 def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str, *Ts], T]:
     """Decorate a function that runs commands on a node. Outside of the model's budget, it raises SkippedError.
 
@@ -82,7 +96,7 @@ def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, st
     def read(model: Model, node: str, *arguments: *Ts) -> T:
         if not model.may_query(node):
             raise SkippedError
-        key = (function, node, *arguments)
+        key = _NodeRead(function, node, arguments)
         cached = model.cluster.cache.get(
             key, lambda: fetch(model.cluster, node, *arguments), max_age=model.node_max_age(node, MAX_AGE)
         )

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import lru_cache, partial
-from typing import Any, TypeVar
+from functools import partial
+from typing import TypeVar
 
 from msgspec import Struct
 
@@ -22,6 +22,7 @@ from ko_tui.ovn.linux.matches import IpSet, parse_ipsets
 from ko_tui.ovn.linux.netfilter import Table, parse_tables
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route, best_route, find_route, parse_routes
+from ko_tui.util.last_parsed import LastParsed
 
 T = TypeVar("T")
 
@@ -29,6 +30,7 @@ IGNORE_PINGS = {4: "net.ipv4.icmp_echo_ignore_all", 6: "net.ipv6.icmp.echo_ignor
 _IPVS_DEVICE = "kube-ipvs0"  # without it, ipvsadm would only load its kernel module
 _NO_XFRM = "Cannot open netlink socket"
 _PARSE_ROUTES = {family: partial(parse_routes, family=family) for family in (4, 6)}
+_OUTPUTS = LastParsed(max_sources=128)
 
 
 class Stack(Struct, frozen=True):
@@ -85,8 +87,10 @@ class Stack(Struct, frozen=True):
 
     def tables(self, name: str) -> Sequence[Table]:
         """Return the table of each variant of iptables that has one with this name."""
-        text = read_iptables(self.run, self.family, () if self.netns else (name,))
-        return [table for table in self._parse(parse_tables, text, "iptables-save") if table.name == name]
+        names = () if self.netns else (name,)
+        text = read_iptables(self.run, self.family, names)
+        tables = self._parse(parse_tables, text, ("iptables-save", *names))
+        return [table for table in tables if table.name == name]
 
     def ipsets(self) -> Mapping[str, IpSet]:
         """Return the sets that iptables rules can refer to."""
@@ -158,19 +162,13 @@ class Stack(Struct, frozen=True):
         return self.run("ip", f"-{self.family}", "neigh").stdout
 
     def _read(self, parse: Callable[[str], T], *argv: str) -> T:
-        return self._parse(parse, self.run(*argv).stdout, argv[0])
+        return self._parse(parse, self.run(*argv).stdout, argv)
 
-    def _parse(self, parse: Callable[[str], T], text: str, program: str) -> T:
+    def _parse(self, parse: Callable[[str], T], text: str, argv: tuple[str, ...]) -> T:
         """Parse an output once. Each command is a fact of its own, so that an update repeats all in one exec."""
         try:
-            parsed: T = _parsed(parse, text)
+            return _OUTPUTS.get((self.node, self.netns, self.family, argv), parse, text)
         except ValueError:
             raise UnreadError(
-                tr("The output of {program} has an unknown format.", program=program), node=self.node
+                tr("The output of {program} has an unknown format.", program=argv[0]), node=self.node
             ) from None
-        return parsed
-
-
-@lru_cache(maxsize=128)  # bounded, since the counters of iptables make each output a new text
-def _parsed(parse: Callable[[str], Any], text: str) -> Any:
-    return parse(text)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from functools import cache
+from functools import cache, lru_cache
 from typing import NamedTuple
 
 from ko_tui.ovn.explain.catalogue import read_data
@@ -62,7 +62,7 @@ def fixed_texts() -> Iterator[str]:
         yield from (*modules, *_VARIABLE_PART.split(known.template))
 
 
-@cache
+@lru_cache(maxsize=256)
 def _known_messages(module: str) -> list[KnownMessage]:
     """Return the known messages of a module, in the order in which they are tried."""
     forms = (known for modules, known in _forms() if _is_logged_by(module, modules, known))

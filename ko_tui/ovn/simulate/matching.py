@@ -10,7 +10,7 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from copy import copy
-from functools import cache, lru_cache, partial
+from functools import cache, partial
 
 from msgspec import Struct
 
@@ -19,6 +19,7 @@ from ko_tui.ovn.language import symbols as symbol_tables
 from ko_tui.ovn.language.lexer import parse_number
 from ko_tui.ovn.simulate.packet_state import FieldLocation, State, locate_field
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.util.last_parsed import LastParsed
 
 Test = Callable[[State], bool]
 UNKNOWN_PORT = -1
@@ -54,13 +55,13 @@ def definition(text: str, version: OvnVersion) -> match.Expression:
     return match_parser.parse(text, version=version)
 
 
-@lru_cache(maxsize=4096)
 def _parse_addresses(addresses: tuple[str, ...]) -> Sequence[tuple[int, int]]:
-    """Return the values and masks of an address set, once for all datapaths. ovn-trace also skips invalid ones."""
+    """Return the values and masks of an address set. ovn-trace also skips invalid ones."""
     numbers = [number for number in map(parse_number, addresses) if number is not None]
     return [(number.value, -1 if number.mask is None else number.mask) for number in numbers]
 
 
+_ADDRESS_SETS = LastParsed(max_sources=4096)  # all datapaths share them
 _CONSTANT = {True: always, False: never}
 
 
@@ -138,7 +139,7 @@ class Scope:
             raise UnknownName(str(value))
         if is_group:
             return [self._port_constant(port) for port in members]
-        return _parse_addresses(members)
+        return _ADDRESS_SETS.get(value.name, _parse_addresses, members)
 
     def _port_constant(self, port: str) -> tuple[int, int]:
         number = self.number(port)

@@ -1,10 +1,21 @@
 """A long session does not keep what it read about objects that are gone."""
 
+import weakref
+from contextlib import closing
 from math import inf
 
 import pytest
 
 from ko_tui.backend.access.cluster import cache
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import node_fact, release_old_facts
+from ko_tui.backend.model.stack import Stack
+from ko_tui.ovn.linux.netfilter import Table
+from tests.support.moved_clock import MovedClock
+from tests.support.saved import open_model
 
 
 def test_only_values_that_expired_long_ago_are_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -18,3 +29,29 @@ def test_only_values_that_expired_long_ago_are_dropped(monkeypatch: pytest.Monke
     values.drop_unused()
     assert values.peek("pod") is None
     assert values.peek("schedule")
+
+
+def test_the_output_of_a_deleted_pod_is_dropped_after_the_next_query_of_its_node(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    read = node_fact(lambda _cluster, _node, netns: {netns})
+    with closing(open_model()) as cluster:
+        model = Model(cluster, budget=Budget(kept=frozenset({"queried", "waiting"})))
+        outputs = {node: weakref.ref(read(model, node, "cni-1")) for node in ("queried", "waiting")}
+        model.set_budget(Budget(nodes=frozenset({"queried"}), kept=frozenset({"waiting"})))
+        release_old_facts(model)
+        MovedClock(monkeypatch).advance(cache.UNUSED_SECONDS + 1)
+        cluster.cache.drop_unused()
+        assert [node for node, output in outputs.items() if output()] == ["waiting"]
+
+
+def test_only_the_last_iptables_rules_of_a_node_are_held(monkeypatch: pytest.MonkeyPatch) -> None:
+    def read_table(node: str, packets: int) -> weakref.ref[Table]:
+        text = f"*nat\n:OUTPUT ACCEPT [{packets}:0]\nCOMMIT\n"
+        monkeypatch.setattr(Stack, "run", lambda _, *argv: CommandRun(argv, PodRef("", ""), text))
+        return weakref.ref(Stack(Model(None), node, "", 4).tables("nat")[0])
+
+    old, other, new = read_table("a", 1), read_table("b", 2), read_table("a", 3)
+    assert old() is None
+    assert other() is not None
+    assert new() is read_table("a", 3)() is not None

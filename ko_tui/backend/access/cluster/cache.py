@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager, nullcontext
+from math import inf
 from typing import Any, Generic, TypeVar, cast
 
 from msgspec import Struct
@@ -118,11 +119,11 @@ class TtlCache:
         asked = current_question()
         return (asked.facts.get((self, key)) if asked else None) or self._values.get(key)
 
-    def put(self, key: Hashable, value: object) -> None:
-        """Cache a value."""
+    def put(self, key: Hashable, value: object, *, max_age: float = inf) -> None:
+        """Cache a value. It expires after ``max_age`` seconds."""
         with self._lock:
             cached = self._values[key] = Cached(value, now())
-            self._expires_at.pop(key, None)
+            self._expires_at[key] = cached.taken_at + max_age
         if (asked := current_question()) is not None:
             asked.facts[self, key] = cached
 
@@ -147,6 +148,12 @@ class TtlCache:
             if (asked := current_question()) is not None:
                 for key in [key for key in tuple(asked.facts) if key[0] is self]:
                     asked.facts.pop(key, None)
+
+    def release(self, is_released: Callable[[Hashable], bool]) -> None:
+        """Let the values of some keys expire, although their last reader accepted any age."""
+        for key, expires_at in self._expires_at.copy().items():
+            if expires_at == inf and is_released(key):
+                self._expires_at[key] = now()
 
     def drop_unused(self) -> None:
         """Remove the values that expired long ago, such as those about deleted pods."""

@@ -143,5 +143,5 @@ def _query(cluster: RowSource, queries: Sequence[RowQuery], max_age: float) -> l
     run = run_on_follower(cluster, queries[0].database, argv, max_age=leader_age, timeout=TOOL_SECONDS + 5)
     results = parse_results(queries, require_success(run).stdout)
     for query, rows in zip(queries, results, strict=True):
-        cluster.cache.put(query, rows)
+        cluster.cache.put(query, rows, max_age=max_age)
     return results

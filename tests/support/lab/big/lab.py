@@ -21,6 +21,7 @@ from tests.support.lab.api.server import ApiServer
 from tests.support.lab.api.store import Object, at
 from tests.support.lab.big import nodes, objects
 from tests.support.lab.big.many_rules import ManyRules
+from tests.support.lab.big.proxy_rules import load_proxy_rules
 from tests.support.lab.big.rows import NorthboundRows, chassis_rows, claims
 from tests.support.lab.big.shape import Shape
 from tests.support.lab.central_pods import ClusterRuntime
@@ -61,6 +62,7 @@ class BigOvn(Lab):
         for index in (1, 2):
             self.start_northd(index)
         nodes.start_nodes(self, self.shape)
+        load_proxy_rules(self, self.shape, self.shape)
 
     def _register_nodes(self) -> None:
         """Add the chassis, and pause each ovn-controller once it has its tunnels to them."""

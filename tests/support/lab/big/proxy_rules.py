@@ -1,0 +1,48 @@
+"""A table nat in the shape of kube-proxy's: 17 rules for a Service with five endpoints."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from tests.support.lab.big import nodes
+from tests.support.lab.big.shape import POD_PORT, SERVICE_PORT, App, Shape, digest
+from tests.support.lab.cluster import Lab
+from tests.support.lab.places import run
+from tests.support.lab.topology import NODES
+
+MAX_NODES = 10  # that get the rules; all 400 nodes of 20,000 pods would have 27 million
+_COMMON_RULES = (
+    "-N KUBE-SERVICES",
+    "-N KUBE-MARK-MASQ",
+    "-A PREROUTING -j KUBE-SERVICES",
+    "-A OUTPUT -j KUBE-SERVICES",
+    "-A KUBE-MARK-MASQ -j MARK --or-mark 0x4000",
+)
+
+
+def load_proxy_rules(lab: Lab, shape: Shape, services: Shape) -> None:
+    """Replace the table nat of the first nodes of a cluster by the rules for the Services of ``services``."""
+    apps = (app for namespace in services.namespaces for app in namespace.apps)
+    rules = [rule for app in apps for rule in _service_rules(app)]
+    table = "\n".join(["*nat", *_COMMON_RULES, *rules, "COMMIT", ""])
+    prefixes = [lab.node_place(node.name).prefix() for node in NODES]
+    prefixes += [nodes.exec_prefix(lab, node.name) for node in shape.nodes]
+    for prefix in prefixes[:MAX_NODES]:
+        run(*prefix, "iptables-nft-restore", stdin=table)
+
+
+def _service_rules(app: App) -> Iterator[str]:
+    chain = f"KUBE-SVC-{digest(app.cluster_ip)[:16].upper()}"
+    comment = f'-m comment --comment "{app.namespace}/{app.name}:http cluster IP"'
+    match = f"-d {app.cluster_ip}/32 -p tcp {comment} -m tcp --dport {SERVICE_PORT}"
+    yield f"-N {chain}"
+    yield f"-A KUBE-SERVICES {match} -j {chain}"
+    yield f"-A {chain} ! -s 10.16.0.0/16 {match} -j KUBE-MARK-MASQ"
+    for index, pod in enumerate(app.pods):
+        endpoint = f"KUBE-SEP-{digest(pod.key)[:16].upper()}"
+        remaining = len(app.pods) - index
+        share = f"-m statistic --mode random --probability {1 / remaining:.10f}" if remaining > 1 else ""
+        yield f"-N {endpoint}"
+        yield f"-A {chain} {share} -j {endpoint}"
+        yield f"-A {endpoint} -s {pod.ip}/32 -j KUBE-MARK-MASQ"
+        yield f"-A {endpoint} -p tcp -m tcp -j DNAT --to-destination {pod.ip}:{POD_PORT}"
