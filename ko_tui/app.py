@@ -10,6 +10,7 @@ import signal
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from operator import call
 from pathlib import Path
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -31,6 +32,7 @@ from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.dialogs import Choice
 from ko_tui.screens.help import palette_rows
+from ko_tui.screens.login import run_suspended
 from ko_tui.screens.registry import MODES
 from ko_tui.screens.session_holder import SessionHolder
 from ko_tui.screens.shutdown import ShutdownWatcher
@@ -42,6 +44,7 @@ from ko_tui.terminal.driver import KeyboardDriver
 from ko_tui.terminal.key_order import KeyOrder
 from ko_tui.util.clock import now
 from ko_tui.util.files import has_journal
+from ko_tui.util.login import LoginTerminal, may_have_plugin, using_terminal
 from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.keymap import keymap_problems, textual_keymap
 from ko_tui.widgets.scroll_bar import ThinBar
@@ -287,14 +290,16 @@ def run(options: argparse.Namespace) -> int:
     settings = _load_settings(options)
     options.lang = settings.lang
     app = KoTuiApp(
-        partial(_open_session, options),
+        _log_in(options),
         settings=settings,
         dashboard=options.dashboard,
         reopen=lambda context: partial(_open_session, options, context),
     )
     app.start_at = options.at
     app.start_command = options.command.removeprefix(":")
-    status = app.run(mouse=settings.mouse) or 0
+    terminal = LoginTerminal(partial(run_suspended, app), has_screen=True)
+    with using_terminal(None if options.dashboard else terminal):
+        status = app.run(mouse=settings.mouse) or 0
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # asyncio leaves a handler that prints a traceback
     if app.crash is not None:
         raise app.crash
@@ -329,6 +334,15 @@ def _load_settings(options: argparse.Namespace) -> Settings:
     settings.mouse = settings.mouse and not options.no_mouse
     settings.start = first_mode(settings.start, options.snapshot)
     return settings
+
+
+def _log_in(options: argparse.Namespace) -> Callable[[], Cluster]:
+    """Return the function that opens the session. A credential plugin runs now, in the shell. Raises LoginError."""
+    if not (options.demo or options.snapshot) and may_have_plugin(options.kubeconfig):
+        with suppress(UsageError), using_terminal(LoginTerminal(call)):  # the UI shows a UsageError
+            session = _open_session(options)
+            return lambda: session
+    return partial(_open_session, options)
 
 
 def _open_session(options: argparse.Namespace, context: str = "") -> Cluster:

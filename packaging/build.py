@@ -37,7 +37,7 @@ LEFT_OUT = (
         "__pycache__",
     ),
     *("lib-dynload/_test*", "lib-dynload/_tkinter*", "lib-dynload/_curses*", "lib-dynload/readline*"),
-    *(f"site-packages/{name}" for name in ("pip*", "setuptools*", "wheel*", "*distutils*", "kubernetes/aio")),
+    *(f"site-packages/{name}" for name in ("pip*", "setuptools*", "wheel*", "*distutils*")),
 )
 
 

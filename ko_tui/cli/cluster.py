@@ -11,8 +11,9 @@ from ko_tui.backend.access.cluster.inventory import describe_incomplete
 from ko_tui.backend.access.cluster.options import session_options
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.cli.messages import confirm_large_read
+from ko_tui.cli.messages import confirm_large_read, lend_terminal
 from ko_tui.cli.signals import cancel_requests_on_signal
+from ko_tui.util.login import LoginTerminal, using_terminal
 from ko_tui.util.memory import limit_heap
 
 
@@ -32,6 +33,7 @@ def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
     """Yield the cluster that the parsed options select, at the time of ``--at``. Signals end its requests."""
     limit_heap()
     with (
+        using_terminal(LoginTerminal(lend_terminal)),
         closing(open_session(session_options(args))) as cluster,
         noting_gaps(cluster, frontend),
         cancel_requests_on_signal(cluster),

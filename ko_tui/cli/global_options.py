@@ -80,6 +80,12 @@ COMMON_OPTIONS = (
     GlobalOption("--as-group", N_("group to impersonate; may be repeated"), "GROUP", _CLUSTER, repeated=True),
     GlobalOption("--as-uid", N_("UID to impersonate"), "UID", _CLUSTER),
     GlobalOption(
+        "--request-timeout",
+        N_("time limit for a request (default: 60s) and a read in a pod (8s)"),
+        "TIME",
+        _CLUSTER,
+    ),
+    GlobalOption(
         "--snapshot",
         N_("read a snapshot, a database file (repeat for both), or their folder"),
         "FILE",

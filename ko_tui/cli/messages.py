@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from ko_tui.errors import KoError, NotConfirmed
@@ -67,6 +67,12 @@ def _without_progress() -> Iterator[None]:
     with _line.lock:
         progress()
         yield
+
+
+def lend_terminal(use: Callable[[], None]) -> None:
+    """Call a function that uses the terminal, without a line of progress."""
+    with _without_progress():
+        use()
 
 
 def ask(prompt: str) -> str | None:

@@ -20,9 +20,7 @@ _ROLES = {
     **dict.fromkeys(("-f", "--file", "--filename"), "file"),
     **dict.fromkeys(("--pod", "--for"), "source"),
     "--node": "node",
-    **dict.fromkeys(
-        ("--since", "--since-time", "--tail", "--sort-by", "--request-timeout", "--timeout"), "unused"
-    ),
+    **dict.fromkeys(("--since", "--since-time", "--tail", "--sort-by", "--timeout"), "unused"),
     **dict.fromkeys(("--show-labels", "--no-headers", "--dry-run", "--all"), "unused"),
 }
 _WITHOUT_VALUE = ("--tcp", "--udp", "--sctp", "--icmp", "--show-labels", "--no-headers", "--dry-run", "--all")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from textual.timer import Timer
 
@@ -14,6 +14,11 @@ from ko_tui.screens.content import ContentScreen
 from ko_tui.screens.error_banner import ErrorBanner
 from ko_tui.screens.pacing import is_shown, seconds_until_due
 from ko_tui.util.clock import now
+from ko_tui.util.login import retry_login
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
 
 
 class Loader:
@@ -45,12 +50,16 @@ class Loader:
         self._fetched_at = now()
         screen.run_task(
             screen.topic,
-            partial(screen.fetch, fresh=fresh),
+            partial(self._fetch_in_thread, fresh=fresh),
             self._fetched,
             label=screen.activity if fresh or not screen.taken_at else "",
             on_error=self._failed,
             on_progress=screen.show_progress,
         )
+
+    def _fetch_in_thread(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Any:
+        with session.requiring_login():
+            return self._screen.fetch(session, cancel, fresh=fresh)
 
     def _fetched(self, result: Any) -> None:
         self._screen.show_result(result)
@@ -91,6 +100,7 @@ class Loader:
             screen.load()
 
     def action_refresh(self) -> None:
+        retry_login()
         if self._screen.session is not None:
             self._screen.session.cache.renew()
             self._screen.session.source.forget()

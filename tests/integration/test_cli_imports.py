@@ -24,7 +24,6 @@ print(json.dumps([status, sorted(sys.modules)]), file=sys.stderr)
 """
 SCREEN = {"textual", "ko_tui.app"}
 CLUSTER = {
-    "kubernetes",
     "yaml",
     "urllib3",
     "websocket",
@@ -61,18 +60,18 @@ def imported(directory: Path, *words: str) -> tuple[int, set[str]]:
         (["config", "--defaults"], 0, SCREEN | COMMAND | PRINTING | LANGUAGE),
         (["nbctl", "destroy", "x"], 2, SCREEN | COMMAND | PRINTING | LANGUAGE),
         (["vsctl", "node", "del-br", "br-int"], 2, SCREEN | COMMAND | PRINTING | LANGUAGE),
-        (["nbctl", "show"], 2, SCREEN | PRINTING | LANGUAGE | {"kubernetes"}),
-        (["trace", "default/a", "10.0.0.1"], 2, SCREEN | PRINTING | LANGUAGE | {"kubernetes"}),
+        (["nbctl", "show"], 2, SCREEN | PRINTING | LANGUAGE),
+        (["trace", "default/a", "10.0.0.1"], 2, SCREEN | PRINTING | LANGUAGE),
         # "make demo" does not install the kubernetes package.
         (
             ["--demo", "trace", "default/client", "svc/web", "tcp", "80"],
             0,
-            SCREEN | {"kubernetes", "urllib3", "websocket"},
+            SCREEN | {"urllib3", "websocket"},
         ),
         (
             ["explain", "--match", "ip4", "--check"],
             0,
-            SCREEN | PRINTING | {"kubernetes", "ko_tui.backend.access.session"},
+            SCREEN | PRINTING | {"ko_tui.backend.access.session"},
         ),
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else "",

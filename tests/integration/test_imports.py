@@ -45,12 +45,7 @@ def test_no_backend_module_loads_a_screen_library() -> None:
 @pytest.mark.parametrize("module", ["ko_tui.backend.access.session", "ko_tui.cli", "ko_tui.app"])
 def test_kubernetes_is_not_loaded_before_it_is_used(module: str) -> None:
     loaded = loaded_by(f"import {module}")
-    assert not {m for m in loaded if m.split(".")[0] in ("kubernetes", "websocket", "urllib3")}
-
-
-def test_the_kubernetes_models_are_never_loaded() -> None:
-    loaded = loaded_by("import ko_tui.backend.access.kube.client")
-    assert not loaded & {"kubernetes.stream", "kubernetes.client.api"}
+    assert not {m for m in loaded if m.split(".")[0] in ("websocket", "urllib3")}
 
 
 def test_a_working_trace_loads_neither_yaml_nor_the_comparisons() -> None:

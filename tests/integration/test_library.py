@@ -51,7 +51,6 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
     assert not {m.partition(".")[0] for m in loaded} & {
         "textual",
         "rich",
-        "kubernetes",
         "urllib3",
         "websocket",
     }

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import base64
 import json
-import subprocess
+import os
+import select
 import sys
 import threading
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -15,8 +16,9 @@ import yaml
 
 from ko_tui.backend.access.kube.client import credentials_for
 from ko_tui.backend.access.kube.credential_plugin import PluginCredentials
-from ko_tui.backend.access.kube.credentials import KubeconfigCredentials, bearer
-from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig
+from ko_tui.backend.access.kube.credentials import KubeconfigCredentials
+from ko_tui.backend.access.kube.identity import bearer
+from ko_tui.backend.access.kube.kubeconfig import ContextConfig, load_kubeconfig
 from ko_tui.backend.access.source import NODES, UnauthorizedError
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
@@ -48,11 +50,21 @@ def target_with(directory: Path, cluster: dict[str, Any] | None = None, **spec: 
     path.write_text(PLUGIN)
     path.chmod(0o700)
     described = {"apiVersion": V1, "command": "./plugin", "interactiveMode": "Never", **spec}
-    return ContextConfig(
-        "ctx", "cl", "me", "https://127.0.0.1:1", "default",
-        ConfigEntry(cluster or {"server": "https://127.0.0.1:1"}, directory),
-        ConfigEntry({"exec": described}, directory),
-    )  # fmt: skip
+    return context_of(directory, {"exec": described}, cluster)
+
+
+def context_of(directory: Path, user: dict[str, Any], cluster: dict[str, Any] | None = None) -> ContextConfig:
+    content = {
+        "contexts": [{"name": "x", "context": {"cluster": "c", "user": "me"}}],
+        "clusters": [{"name": "c", "cluster": cluster or {"server": "https://127.0.0.1:1"}}],
+        "users": [{"name": "me", "user": user}],
+    }
+    (directory / "config").write_text(json.dumps(content))
+    return load_kubeconfig(str(directory / "config"), {}).target("x")
+
+
+def plugin_of(config: ContextConfig, **options: Any) -> PluginCredentials:
+    return PluginCredentials(config, config.user.plugin, **options)
 
 
 def env(**values: str) -> list[dict[str, str]]:
@@ -86,18 +98,18 @@ def test_the_plugin_is_told_of_the_cluster_when_it_asks(tmp_path: Path) -> None:
     }
 
 
-def test_the_answer_is_kept_until_ten_seconds_before_it_expires(tmp_path: Path) -> None:
+def test_the_answer_is_kept_until_it_expires(tmp_path: Path) -> None:
     now = [1_000_000.0]
     stamp = answer(expirationTimestamp="1970-01-12T13:47:40Z")  # 1,000,060
-    plugin = PluginCredentials(target_with(tmp_path, env=env(ANSWER=stamp)), clock=lambda: now[0])
-    for at, runs in ((0, 1), (49, 1), (50, 2)):
+    plugin = plugin_of(target_with(tmp_path, env=env(ANSWER=stamp)), clock=lambda: now[0])
+    for at, runs in ((0, 1), (59, 1), (60, 2)):
         now[0] = 1_000_000.0 + at
         plugin.identity()
         assert (tmp_path / "runs").read_text() == "x" * runs
 
 
 def test_many_threads_share_one_run_and_one_renewal(tmp_path: Path) -> None:
-    plugin = PluginCredentials(target_with(tmp_path, env=env(ANSWER=answer())))
+    plugin = plugin_of(target_with(tmp_path, env=env(ANSWER=answer())))
     barrier = threading.Barrier(8)
 
     def ask() -> None:
@@ -125,19 +137,16 @@ def test_a_client_certificate_from_a_plugin(tmp_path: Path) -> None:
     ("spec", "what"),
     [
         ({"env": env(STATUS="3", COMPLAINT="please log in")}, "status 3: please log in"),
-        ({"env": env(ANSWER="hello")}, "did not print an ExecCredential"),
-        ({"env": env(ANSWER="[]")}, "did not print an ExecCredential"),
+        ({"env": env(ANSWER="hello")}, "invalid ExecCredential"),
+        ({"env": env(ANSWER="[]")}, "invalid ExecCredential"),
         (
             {"env": env(ANSWER=answer(version="client.authentication.k8s.io/v1beta1"))},
             "where ExecCredential of",
         ),
         ({"env": env(ANSWER=answer(""))}, "neither a token nor a certificate"),
-        ({"env": env(ANSWER=answer(expirationTimestamp="soon"))}, "invalid expiry"),
-        ({"apiVersion": "client.authentication.k8s.io/v1alpha1"}, "requires apiVersion"),
-        ({"interactiveMode": "Sometimes"}, "Use Never"),
+        ({"env": env(ANSWER=answer(expirationTimestamp="soon"))}, "expirationTimestamp"),
         ({"interactiveMode": "Always"}, "needs a terminal"),
         ({"command": "./missing", "installHint": "install it from the shop"}, "install it from the shop"),
-        ({"command": ""}, "has no command"),
     ],
 )
 def test_a_plugin_that_fails_is_an_error_that_says_why(
@@ -146,7 +155,7 @@ def test_a_plugin_that_fails_is_an_error_that_says_why(
     with pytest.raises(UnauthorizedError) as caught:
         credentials_for(target_with(tmp_path, **spec)).identity()
     assert what in str(caught.value)
-    assert caught.value.title == "The credential plugin failed"
+    assert caught.value.title == "The login failed"
 
 
 def test_a_plugin_that_hangs_is_ended_with_its_children(tmp_path: Path) -> None:
@@ -154,17 +163,17 @@ def test_a_plugin_that_hangs_is_ended_with_its_children(tmp_path: Path) -> None:
     script = "#!/bin/sh\nsleep 1000 &\necho $! > child\nwait\n".replace("child", str(tmp_path / "child"))
     (tmp_path / "plugin").write_text(script)
     with pytest.raises(UnauthorizedError, match=r"within 0\.5 s"):
-        PluginCredentials(target, timeout=0.5).identity()
+        plugin_of(target, timeout=0.5).identity()
     child = int((tmp_path / "child").read_text())
-    state = Path(f"/proc/{child}/stat")
-    assert not state.exists() or state.read_text().rsplit(")", 1)[1].split()[0] == "Z"
+    with suppress(ProcessLookupError), os.fdopen(os.pidfd_open(child), "rb", buffering=0) as process:
+        assert select.select([process], [], [], 60)[0], "the child has ended"
 
 
 def test_a_token_file_is_read_again_after_a_minute_and_when_refused(tmp_path: Path) -> None:
     path = tmp_path / "token"
     path.write_text("one\n")
     now = [0.0]
-    credentials = KubeconfigCredentials(ConfigEntry({"tokenFile": "token"}, tmp_path), clock=lambda: now[0])
+    credentials = KubeconfigCredentials(context_of(tmp_path, {"tokenFile": "token"}), clock=lambda: now[0])
     first = credentials.identity()
     assert first.authorization == "Bearer one"
     path.write_text("two")
@@ -183,7 +192,7 @@ def test_a_token_file_is_read_again_after_a_minute_and_when_refused(tmp_path: Pa
 
 def test_static_credentials(tmp_path: Path) -> None:
     def identity(**values: str) -> str:
-        return KubeconfigCredentials(ConfigEntry(values, tmp_path)).identity().authorization
+        return KubeconfigCredentials(context_of(tmp_path, values)).identity().authorization
 
     assert identity(token="abc") == "Bearer abc"
     assert identity(username="u", password="p") == "Basic dTpw"
@@ -194,41 +203,28 @@ def test_static_credentials(tmp_path: Path) -> None:
 
 def test_rotated_certificate_files_are_seen_when_refused(tmp_path: Path) -> None:
     (tmp_path / "crt").write_text("OLD")
-    credentials = KubeconfigCredentials(ConfigEntry({"client-certificate": "crt"}, tmp_path))
+    credentials = KubeconfigCredentials(
+        context_of(tmp_path, {"client-certificate": "crt", "client-key": "crt"})
+    )
     old = credentials.identity()
     assert not credentials.renew(old)
     (tmp_path / "crt").write_text("NEW")
     assert credentials.renew(old) and credentials.identity().certificate == b"NEW"
 
 
-def test_a_legacy_auth_provider_is_read_by_the_official_client(tmp_path: Path) -> None:
-    """In a process of its own: the client's models must stay unloaded even then."""
-    claims = base64.urlsafe_b64encode(json.dumps({"exp": 4_000_000_000}).encode()).decode().rstrip("=")
-    token = f"e30.{claims}.c2ln"
-    user = {"auth-provider": {"name": "oidc", "config": {"id-token": token}}}
-    code = (
-        "import sys, json\n"
-        "from pathlib import Path\n"
-        "from ko_tui.backend.access.kube.client import credentials_for\n"
-        "from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig\n"
-        f"user = ConfigEntry({user!r}, Path({str(tmp_path)!r}))\n"
-        "cluster = ConfigEntry({'server': 'https://127.0.0.1:1'}, user.base)\n"
-        "target = ContextConfig('c', 'c', 'u', 'https://127.0.0.1:1', 'default', cluster, user)\n"
-        "assert 'kubernetes' not in sys.modules\n"
-        "print(credentials_for(target).identity().authorization)\n"
-        "models = ('kubernetes.client.api.', 'kubernetes.client.models.v1_pod')\n"
-        "print([m for m in sys.modules if m.startswith(models)])\n"
-    )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.splitlines() == [f"Bearer {token}", "[]"]
+def test_a_failed_plugin_runs_again_only_after_a_growing_pause(tmp_path: Path) -> None:
+    now = [0]
+    plugin = plugin_of(target_with(tmp_path, env=env(STATUS="1")), clock=lambda: now[0])
+    for now[0], runs in ((0, 1), (9, 1), (10, 2), (29, 2), (30, 3)):
+        with pytest.raises(UnauthorizedError):
+            plugin.identity()
+        assert (tmp_path / "runs").read_text() == "x" * runs
 
 
-def test_a_legacy_auth_provider_that_fails(tmp_path: Path) -> None:
-    user = ConfigEntry({"auth-provider": {"name": "oidc", "config": {"id-token": "not-a-token"}}}, tmp_path)
-    cluster = ConfigEntry({"server": "https://127.0.0.1:1"}, tmp_path)
-    target = ContextConfig("c", "c", "u", "https://127.0.0.1:1", "default", cluster, user)
-    with pytest.raises(UnauthorizedError, match="returned no token"):
-        credentials_for(target).identity()
+def test_a_new_token_that_is_refused_too_starts_no_further_login(tmp_path: Path) -> None:
+    plugin = plugin_of(target_with(tmp_path, env=env(ANSWER=answer())), clock=lambda: 0)
+    assert [plugin.renew(plugin.identity()) for _ in range(3)] == [True, False, False]
+    assert (tmp_path / "runs").read_text() == "xx"
 
 
 @pytest.mark.parametrize("stream", ["stdout", "stderr"])
@@ -243,14 +239,14 @@ def test_a_plugin_that_closes_its_output_and_runs_on_is_stopped(tmp_path: Path) 
     target = target_with(tmp_path)
     (tmp_path / "plugin").write_text("#!/bin/sh\nexec sleep 1000 >&- 2>&-\n")
     with pytest.raises(UnauthorizedError, match=r"within 0\.5 s"):
-        PluginCredentials(target, timeout=0.5).identity()
+        plugin_of(target, timeout=0.5).identity()
 
 
 @pytest.mark.parametrize(
     "spec",
     [
         {"env": env(ANSWER="[" * 100_000)},
-        {"env": env(ANSWER=answer("tökén"))},
+        {"env": env(ANSWER=answer("a\nb"))},
         {"env": ["ANSWER=x"]},
         {"args": 5},
         {"args": ["\0"]},
@@ -261,9 +257,9 @@ def test_a_malformed_plugin_is_a_typed_error(tmp_path: Path, spec: dict[str, Any
         credentials_for(target_with(tmp_path, **spec)).identity()
 
 
-@pytest.mark.parametrize("token", ["a\r\nX: y", "a b", "tökén", "令牌"])
+@pytest.mark.parametrize("token", ["a\r\nX: y", "a\0", "a\x7f"])
 def test_a_token_that_no_header_can_carry(token: str) -> None:
-    with pytest.raises(UnauthorizedError, match="non-ASCII"):
+    with pytest.raises(UnauthorizedError, match="control character"):
         bearer(token)
 
 

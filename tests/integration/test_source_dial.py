@@ -39,7 +39,7 @@ def test_straight_and_through_each_kind_of_proxy(lab: ApiOnlyLab) -> None:
         assert list_nodes(lab)
         assert list_nodes(lab, f"http://me:secret@127.0.0.1:{http}")
         assert list_nodes(lab, f"socks5://127.0.0.1:{socks}")
-        assert list_nodes(lab, f"socks5h://127.0.0.1:{socks}", lab.url.replace("127.0.0.1", "localhost"))
+        assert list_nodes(lab, f"socks5://127.0.0.1:{socks}", lab.url.replace("127.0.0.1", "localhost"))
     assert requests[0].startswith(f"CONNECT {lab.url.removeprefix('https://')} HTTP/1.")
     assert "Proxy-Authorization: Basic bWU6c2VjcmV0" in requests[0]
     assert "admin-token" not in requests[0]

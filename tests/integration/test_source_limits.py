@@ -15,7 +15,8 @@ import pytest
 
 from ko_tui.backend.access.kube import api_client, lists, watch
 from ko_tui.backend.access.kube.client import LiveSource
-from ko_tui.backend.access.kube.kubeconfig import Impersonation, KubeconfigError
+from ko_tui.backend.access.kube.kubeconfig import Impersonation
+from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError
 from ko_tui.backend.access.source import NODES, PODS, ApiUnavailableError, PodRef
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened

@@ -216,8 +216,8 @@ def test_a_server_that_never_answers(lab: ApiOnlyLab, source: LiveSource) -> Non
 
 def test_a_read_time_out(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("hang")
-    source._client.read_timeout = 0.3
-    with pytest.raises(ApiUnavailableError, match="did not respond in time"):
+    source._client.request_timeout = 0.3
+    with pytest.raises(ApiUnavailableError, match="no complete response"):
         source.list(PODS)
 
 

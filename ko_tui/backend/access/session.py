@@ -13,12 +13,14 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.kubeconfig import Impersonation, load_kubeconfig
 from ko_tui.backend.access.source import Source
+from ko_tui.util.login import LoginTerminal
 
 
 def open_session(options: SessionOptions) -> Cluster:
     """Open a live or saved cluster with the guard and the audit log that the options select.
 
-    Raises UsageError for a bad kubeconfig, context or file; the network is not used yet.
+    Raises UsageError for a bad kubeconfig, context or file. No request is sent yet, but in a shell a credential
+    plugin runs, and may raise LoginError.
     """
     session = _open_one(options)
     session.earlier_snapshots = [_open_one(SessionOptions(snapshot=file)) for file in options.history]
@@ -93,7 +95,12 @@ def _open_context(options: SessionOptions, context: str) -> Source:
     impersonation = None
     if options.as_user or options.as_groups or options.as_uid:
         impersonation = Impersonation(options.as_user, options.as_groups, options.as_uid)
-    return open_live(options.kubeconfig or None, context or None, impersonation)
+    source = open_live(
+        options.kubeconfig or None, context or None, impersonation, request_timeout=options.request_timeout
+    )
+    if LoginTerminal.current and not LoginTerminal.current.has_screen:
+        source.run_plugin()  # before any time limit starts
+    return source
 
 
 def _configured_central(context: str, file: str) -> str:

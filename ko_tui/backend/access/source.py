@@ -160,10 +160,29 @@ class ExecTimeoutError(ExecError):
     """The deadline passed. ``begun`` is False if the node's kubelet did not complete the handshake."""
 
     title = N_("The command timed out")
+    seconds = 0.0  # the limit, if the command ran until then
 
     @property
     def is_transient(self) -> bool:
         return not self.begun  # a command that ran into its deadline would load the cluster again
+
+
+def more_time_advice(seconds: float) -> str:
+    """Return the next step for a request or command that took longer than ``seconds``."""
+    return tr("To wait longer, use --request-timeout {seconds:.0f}s.", seconds=max(30, 2 * seconds))
+
+
+def command_timeout(pod: PodRef, argv: Sequence[str], seconds: float) -> ExecTimeoutError:
+    """Return the error for a command that ran until its limit."""
+    problem = tr(
+        "{program} in {pod} did not finish within {timeout:g} s.",
+        program=program_name(argv),
+        pod=pod,
+        timeout=seconds,
+    )
+    error = ExecTimeoutError(problem, more_time_advice(seconds))
+    error.seconds = seconds
+    return error
 
 
 class ExecInterruptedError(ExecError):
@@ -206,6 +225,12 @@ class UnauthorizedError(ClusterError):
     """401: the credentials are missing, wrong or expired."""
 
     title = N_("The API server rejected these credentials")
+
+
+class LoginError(UnauthorizedError):
+    """Credentials could not be obtained or renewed, so the request was not sent."""
+
+    title = N_("The login failed")
 
 
 class ForbiddenError(ClusterError):
@@ -251,6 +276,12 @@ def wrapper_error(status: int, message: str) -> ExecError:
     if status in (126, 127):
         return ProgramStartError(message, tr("The image of this container may not have the program."))
     return ExecError(message, title=tr("Cannot enter the pod's network namespace"))
+
+
+def check_login(source: object) -> None:
+    """Raise UnauthorizedError if the login of a source is not valid. A saved cluster has none."""
+    if check := getattr(source, "check_login", None):
+        check()
 
 
 def is_inconclusive(error: KoError) -> bool:

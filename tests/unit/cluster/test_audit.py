@@ -13,7 +13,8 @@ import pytest
 from ko_tui.backend.access.cluster.audit import AuditLog, audit_path
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.client import LiveSource
-from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig
+from ko_tui.backend.access.kube.kubeconfig import ContextConfig
+from ko_tui.backend.access.kube.kubeconfig_fields import ClusterEntry, UserEntry
 from ko_tui.backend.access.source import PodRef, SourceInfo
 from ko_tui.cli.entry import main
 from ko_tui.util.files import replace_file
@@ -99,13 +100,7 @@ def test_a_planted_link_is_not_followed(tmp_path: Path) -> None:
 
 def test_no_password_of_the_servers_url_is_logged(tmp_path: Path) -> None:
     target = ContextConfig(
-        "prod",
-        "c",
-        "u",
-        "https://root:se@cret@10.0.0.1:6443/k8s",
-        "",
-        ConfigEntry({}, tmp_path),
-        ConfigEntry({}, tmp_path),
+        "prod", "c", "u", "", ClusterEntry("https://root:se@cret@10.0.0.1:6443/k8s"), UserEntry()
     )
     audit = AuditLog(LiveSource(target).info, tmp_path / "audit.jsonl")
     audit(RUN, True, "")

@@ -28,7 +28,6 @@ from ko_tui.backend.commands.drops.node_counters import (
     parse_tables,
 )
 from ko_tui.backend.commands.drops.packets import DroppedPacket
-from ko_tui.backend.commands.drops.query import parse_duration
 from ko_tui.backend.commands.drops.rules import CookieRows, RuleResolver
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.owners import flow_objects
@@ -44,6 +43,7 @@ from ko_tui.render.drops import PacketColumns, drop_lines, drops_lines
 from ko_tui.render.folding import folded
 from ko_tui.render.lines import plain
 from ko_tui.util.clock import now
+from ko_tui.util.durations import parse_duration
 from tests.support.changed_model import changed_model
 from tests.support.saved import ON_MODEL, open_model, uncached
 
@@ -253,10 +253,10 @@ def test_on_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_times() -> None:
-    assert [parse_duration(text) for text in ("30", "30s", "1.5m", "1h")] == [30, 30, 90, 3600]
+    assert [parse_duration(text, "--for") for text in ("30", "30s", "1.5m", "1h")] == [30, 30, 90, 3600]
     for text in ("", "0s", "s", "3x", "-3", "25h", "9999999999999"):
         with pytest.raises(UsageError):
-            parse_duration(text)
+            parse_duration(text, "--for")
 
 
 def test_a_span_counts_from_the_first_reading(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,13 +6,13 @@ import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from pathlib import Path
 
 import pytest
 
 from ko_tui.backend.access.kube.api_client import ApiClient
 from ko_tui.backend.access.kube.credentials import Credentials
-from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig
+from ko_tui.backend.access.kube.kubeconfig import ContextConfig
+from ko_tui.backend.access.kube.kubeconfig_fields import ClusterEntry, UserEntry
 
 
 @pytest.fixture
@@ -25,8 +25,9 @@ def frequent_thread_switches() -> Iterator[None]:
 
 @pytest.mark.usefixtures("frequent_thread_switches")
 def test_calls_that_start_during_close_are_aborted() -> None:
-    empty = ConfigEntry({}, Path())
-    config = ContextConfig("lab", "lab", "admin", "https://127.0.0.1:6443", "default", empty, empty)
+    config = ContextConfig(
+        "lab", "lab", "admin", "default", ClusterEntry("https://127.0.0.1:6443"), UserEntry()
+    )
     client = ApiClient(config, Credentials(), environment={})
 
     def call() -> bool:

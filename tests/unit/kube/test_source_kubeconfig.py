@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 from pathlib import Path
 from typing import Any
 
@@ -10,8 +9,8 @@ import pytest
 import yaml
 
 from ko_tui.backend.access.kube.client import open_live
-from ko_tui.backend.access.kube.kubeconfig import Impersonation, KubeconfigError, in_cluster, load_kubeconfig
-from ko_tui.backend.access.source import ApiUnavailableError
+from ko_tui.backend.access.kube.kubeconfig import Impersonation, in_cluster, load_kubeconfig
+from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError
 
 
 def config(name: str, *, server: str = "https://127.0.0.1:6443", **user: Any) -> dict[str, Any]:
@@ -49,51 +48,35 @@ def test_several_files_merge_and_the_first_to_name_something_wins(tmp_path: Path
     env = {"KUBECONFIG": ":".join(["", str(tmp_path / "missing"), *map(str, paths), ""])}
     merged = load_kubeconfig(None, env)
     assert merged.current == "a"  # of the second file: the first names none
-    assert merged.clusters["a"].text("server") == "https://127.0.0.1:6443"
+    assert merged.clusters["a"].server == "https://127.0.0.1:6443"
     assert [(name, merged.target(name).namespace) for name in merged.contexts] == [
         ("a", "ns-a"),
         ("b", "ns-b"),
     ]
 
 
-def test_the_official_client_selects_another_context_than_kubectl(tmp_path: Path) -> None:
-    """kubernetes 37.0.2 takes the last file's current-context. When that changes, it can merge the files for us."""
-    from kubernetes.config import list_kube_config_contexts
-
-    files = ":".join(str(write(tmp_path / name, config(name))) for name in ("staging", "production"))
-    _, current = list_kube_config_contexts(files)
-    assert current["name"] == "production"
-    assert load_kubeconfig(None, {"KUBECONFIG": files}).current == "staging"
-
-
 def test_relative_paths_belong_to_the_file_that_holds_them(tmp_path: Path) -> None:
-    content = config("a", **{"client-certificate": "crt.pem", "tokenFile": "token"})
+    content = config("a", **{"client-certificate": "crt.pem", "client-key": "crt.pem", "tokenFile": "token"})
     content["clusters"][0]["cluster"]["certificate-authority"] = "pki/ca.pem"
     path = write(tmp_path / "deep" / "config", content)
     write(tmp_path / "deep" / "crt.pem", "CERT")
     write(tmp_path / "deep" / "pki" / "ca.pem", "CA")
     other = write(tmp_path / "other", config("b"))
     target = load_kubeconfig(None, {"KUBECONFIG": f"{other}:{path}"}).target("a")
-    assert target.cluster.content("certificate-authority") == b"CA"
-    assert target.user.content("client-certificate") == b"CERT"
-    assert target.user.path("tokenFile") == tmp_path / "deep" / "token"
-
-
-def test_inline_content_wins_over_the_file(tmp_path: Path) -> None:
-    data = base64.b64encode(b"INLINE").decode()
-    user = {"client-certificate": "missing.pem", "client-certificate-data": data}
-    target = load_kubeconfig(str(write(tmp_path / "c", config("a", **user))), {}).target()
-    assert target.user.content("client-certificate") == b"INLINE"
+    assert target.cluster.authority() == b"CA"
+    assert target.user.certificate_and_key() == (b"CERT", b"CERT")
+    assert target.user.token_file == str(tmp_path / "deep" / "token")
 
 
 @pytest.mark.parametrize(
     ("content", "what"),
     [
         ("a: [", "not valid YAML"),
-        ("- a", "not a mapping"),
-        ("clusters: 5", "not a list"),
-        ("users: [{user: {token: hunter2}}]", "no name"),
-        ("contexts: [{name: a, context: x}]", "not a mapping"),
+        ("- a", "Expected object"),
+        ("clusters: 5", "Expected array, got int at clusters"),
+        ("users: [{user: {as-groups: hunter2}}]", r"users\[0\].user.as-groups"),
+        ("clusters: [{cluster: {insecure-skip-tls-verify: 'false'}}]", "Expected bool"),
+        ("contexts: [{name: a, context: x}]", "Expected object"),
         ("", "missing or empty"),
     ],
 )
@@ -134,8 +117,8 @@ def test_in_cluster_is_the_last_resort(tmp_path: Path) -> None:
     found = in_cluster(env, account)
     assert found is not None
     target = found.target()
-    assert (target.server, target.namespace) == ("https://[fd00::1]:443", "kube-system")
-    assert target.cluster.content("certificate-authority") == b"CA"
+    assert (target.cluster.server, target.namespace) == ("https://[fd00::1]:443", "kube-system")
+    assert target.cluster.authority() == b"CA"
     assert in_cluster({}, account) is None
     assert in_cluster(env, tmp_path / "nowhere") is None
 
@@ -176,9 +159,6 @@ def test_opening_connects_to_nothing_and_says_who_we_are(tmp_path: Path) -> None
 def test_a_proxy_of_an_unknown_kind_is_a_clear_error(tmp_path: Path) -> None:
     content = config("a")
     content["clusters"][0]["cluster"]["proxy-url"] = "ftp://user:secret@127.0.0.1:1"
-    source = open_live(str(write(tmp_path / "c", content)), environment={})
-    from ko_tui.backend.access.source import PODS
-
-    with pytest.raises(ApiUnavailableError, match="Unsupported proxy type") as caught:
-        source.list(PODS)
+    with pytest.raises(KubeconfigError, match="proxy-url must start with") as caught:
+        open_live(str(write(tmp_path / "c", content)), environment={})
     assert "secret" not in str(caught.value)

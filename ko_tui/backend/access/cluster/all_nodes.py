@@ -120,10 +120,11 @@ def run_unless_late(
 def node_runner(cluster: Cluster, node: str, cancel: Cancel | None = None) -> RunInPod:
     """Return a function that runs commands on one node: each within SECONDS, and all within NODE_SECONDS.
 
+    Both grow with ``--request-timeout``.
     The time for which a command waits for its turn does not count. That function raises ExecTimeoutError when the time
     is up, and the errors of the source.
     """
-    remaining = NODE_SECONDS
+    total = remaining = NODE_SECONDS * max(1.0, cluster.options.request_timeout / SECONDS)
 
     def run(pod: PodRef, argv: Sequence[str]) -> CommandRun:
         nonlocal remaining
@@ -138,8 +139,8 @@ def node_runner(cluster: Cluster, node: str, cancel: Cancel | None = None) -> Ru
                 remaining -= result.duration_ms / 1000
                 return result
         raise ExecTimeoutError(
-            tr("{node} took more than {total:g} s to respond.", node=node, total=NODE_SECONDS),
-            tr("Check the load on that node."),
+            tr("{node} took more than {total:g} s to respond.", node=node, total=round(total, 1)),
+            tr("Check the load on that node. To wait longer, use --request-timeout."),
         )
 
     return run

@@ -16,11 +16,10 @@ from ko_tui.backend.access.source import (
     ProxyRefusalError,
     RequestCancelledError,
     UnauthorizedError,
-    program_name,
+    command_timeout,
     wrapper_error,
 )
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
 _LINE = regex(r"(?s)(\d{1,3}) (out|err|end) ([:+])(.*)")
@@ -55,9 +54,12 @@ class BatchOutput:
         if isinstance(ending, ExecResult):
             return self._completed(ending.duration_ms / 1000)
         if isinstance(ending, ExecTimeoutError) and ending.begun:
-            seconds = max(read.timeout for read in self._reads)
+            seconds = ending.seconds or max(read.timeout for read in self._reads)
             completed = self._completed(seconds)
-            return {read: completed.get(read) or _timeout(read, seconds, ending) for read in self._reads}
+            return {
+                read: completed.get(read) or command_timeout(read.pod, read.argv, seconds)
+                for read in self._reads
+            }
         return dict.fromkeys(self._reads, ending) if _fails_any_command(ending) else {}
 
     def _completed(self, seconds: float) -> dict[SmallRead, ExecResult | KoError]:
@@ -86,13 +88,3 @@ def _start_error(result: ExecResult) -> KoError | None:
         return None
     message = result.stderr.decode("utf-8", "replace").strip()
     return wrapper_error(result.exit_code, message.rpartition(" exec: ")[2])
-
-
-def _timeout(read: SmallRead, seconds: float, error: ExecTimeoutError) -> KoError:
-    problem = tr(
-        "{program} in {pod} did not finish within {timeout:g} s.",
-        program=program_name(read.argv),
-        pod=read.pod,
-        timeout=seconds,
-    )
-    return ExecTimeoutError(problem, error.next_step)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
 from contextvars import copy_context
 from functools import cached_property, partial
 from math import inf
@@ -59,6 +60,8 @@ from ko_tui.backend.access.source import (
     Resource,
     Source,
     SourceInfo,
+    UnauthorizedError,
+    check_login,
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -192,6 +195,22 @@ class Cluster:
         self.source.close()
         for other in filter(None, (self.other, *self.earlier_snapshots)):
             other.close()
+
+    @contextmanager
+    def requiring_login(self) -> Iterator[None]:
+        """Raise UnauthorizedError if the login fails before or in a block, whose failed reads would blame the nodes."""
+        try:
+            check_login(self.source)
+            try:
+                yield
+            except KoError:
+                check_login(self.source)
+                raise
+            check_login(self.source)
+        except UnauthorizedError:
+            self.cache.renew()  # it holds those failures
+            self.source.forget()
+            raise
 
     question = staticmethod(question)
 

@@ -14,6 +14,7 @@ from msgspec import Struct, field
 from ko_tui.backend.access.guard.modes import Mode
 from ko_tui.i18n import Phrase
 from ko_tui.queries import QUERIES
+from ko_tui.util.durations import parse_duration
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
@@ -62,6 +63,7 @@ class SessionOptions(Struct, frozen=True):
     as_user: str = ""
     as_groups: tuple[str, ...] = ()
     as_uid: str = ""
+    request_timeout: float = 0.0  # seconds; with 0, each request and command has its own limit
     config: str = ""  # the configuration file, if not the default one
     no_cache: bool = False  # keep no copy of the databases on disk
     is_long_lived: bool = False  # true in the terminal UI
@@ -126,6 +128,10 @@ def kube_ovn_namespace(args: argparse.Namespace) -> str:
     return os.environ.get("KUBE_OVN_NS", "") if given is None else given
 
 
+def _request_timeout(text: str) -> float:
+    return 0.0 if text in ("", "0", "0s") else parse_duration(text, "--request-timeout")
+
+
 def session_options(args: argparse.Namespace) -> SessionOptions:
     """Return the options of a session from those of the command line."""
     mode: Mode = "allow-write" if args.allow_write else "read-only"
@@ -147,6 +153,7 @@ def session_options(args: argparse.Namespace) -> SessionOptions:
         as_user=args.as_user,
         as_groups=tuple(args.as_group),
         as_uid=args.as_uid,
+        request_timeout=_request_timeout(args.request_timeout),
         config=args.config,
         no_cache=args.no_cache,
     )

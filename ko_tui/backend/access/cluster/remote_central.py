@@ -25,6 +25,7 @@ from ko_tui.backend.access.source import (
     PodRef,
     Resource,
     Source,
+    check_login,
 )
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
@@ -51,6 +52,10 @@ class RemoteCentralSource:
     @property
     def busy_for(self) -> float:
         return max(getattr(source, "busy_for", 0.0) for source in (self._tenant, self._management))
+
+    def check_login(self) -> None:
+        for source in (self._tenant, self._management):
+            check_login(source)
 
     def list(self, resource: Resource, *, namespace: str | None = None, **options: Any) -> Listing:
         """List objects. A list across all namespaces covers only the tenant cluster."""

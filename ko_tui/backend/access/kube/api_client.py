@@ -14,11 +14,11 @@ from collections.abc import Mapping
 from contextlib import closing, nullcontext
 from email.utils import parsedate_to_datetime
 from typing import Any
-from urllib.parse import quote, urlencode
+from urllib.parse import SplitResult, quote, unquote, urlencode
 
 import msgspec
 from msgspec.structs import replace
-from urllib3 import HTTPConnectionPool, HTTPHeaderDict, Timeout
+from urllib3 import HTTPConnectionPool, HTTPHeaderDict
 
 from ko_tui import __version__
 from ko_tui.backend.access.kube.api_errors import (
@@ -28,23 +28,24 @@ from ko_tui.backend.access.kube.api_errors import (
     status_error,
 )
 from ko_tui.backend.access.kube.cancel import Abort
-from ko_tui.backend.access.kube.credentials import Credentials, Identity
+from ko_tui.backend.access.kube.credentials import Credentials
 from ko_tui.backend.access.kube.http import (
     NETWORK_ERRORS,
     Exchange,
     Request,
-    body_chunks,
     open_pool,
     root_cause,
     send,
 )
-from ko_tui.backend.access.kube.kubeconfig import ContextConfig, KubeconfigError
+from ko_tui.backend.access.kube.identity import Identity, basic
+from ko_tui.backend.access.kube.kubeconfig import ContextConfig
+from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError, UserEntry
 from ko_tui.backend.access.kube.proxy import proxy_for
 from ko_tui.backend.access.kube.stall import StallDetector
 from ko_tui.backend.access.kube.throttle import Throttle, retry_delay
 from ko_tui.backend.access.kube.tls import expired_at, tls_context
 from ko_tui.backend.access.kube.urls import DEFAULT_PORTS, host_and_port, split_url
-from ko_tui.backend.access.source import Cancel, RequestCancelledError
+from ko_tui.backend.access.source import Cancel, RequestCancelledError, UnauthorizedError
 from ko_tui.errors import KoError
 from ko_tui.i18n import encode_phrase, tr
 from ko_tui.util.clock import now
@@ -57,42 +58,42 @@ CLOCK_TOLERANCE_S = 5.0
 
 
 class ApiClient:
-    """Sends requests to one API server as one user. Thread-safe."""
+    """Sends requests to one API server as one user. Thread-safe.
+
+    ``request_timeout`` replaces the seconds that each request may take, unless it is 0.
+    """
 
     def __init__(
-        self, config: ContextConfig, credentials: Credentials, *, environment: Mapping[str, str] | None = None
+        self,
+        config: ContextConfig,
+        credentials: Credentials,
+        *,
+        environment: Mapping[str, str] | None = None,
+        request_timeout: float = 0.0,
     ) -> None:
-        url = split_url(config.server, "server", "https")
-        if url.scheme not in ("http", "https"):
-            raise KubeconfigError(
-                tr(
-                    "Unsupported server address: {scheme}://{hostname}.",
-                    scheme=url.scheme,
-                    hostname=url.hostname,
-                ),
-                tr("Use https://."),
-            )
-        if config.tls_server_name:
-            split_url(config.tls_server_name, "tls-server-name", "https")  # raises if it is invalid
+        url = _server_url(config)
         self.config = config
         self.credentials = credentials
         self.origin = (
             f"{url.scheme}://{host_and_port(url.hostname or '', url.port or DEFAULT_PORTS[url.scheme])}"
         )
-        self.connect_timeout = CONNECT_S
-        self.read_timeout = READ_S
+        self.connect_timeout = request_timeout or CONNECT_S
+        self.request_timeout = request_timeout
         self.clock_ahead = 0.0  # seconds by which the server's clock is ahead of the local one
         self.stall = StallDetector(tr("The API server {url}", url=self.origin))
         self.throttle = Throttle()
         self._proxy = proxy_for(
-            self.origin, config.proxy_url, os.environ if environment is None else environment
+            self.origin, config.cluster.proxy_url, os.environ if environment is None else environment
         )
         self._has_tls = url.scheme == "https"
+        self._url_login = _login_in(url)
         self._target_prefix = quote(url.path.rstrip("/"), safe="/%:")
         if self._proxy and self._proxy.scheme.startswith("http") and not self._has_tls:
             self._target_prefix = self.origin + self._target_prefix  # the proxy forwards it, without a tunnel
         self._aborts: weakref.WeakSet[Abort] = weakref.WeakSet()
         self._closed = False
+        self._was_logged_in = False
+        self._doubts_login = False  # since the last check, a login has failed or a request has got a 401
         self._lock = threading.Lock()
         self._pool: HTTPConnectionPool | None = None
         self._certificate_and_key = (b"", b"")
@@ -116,6 +117,7 @@ class ApiClient:
             abort.trigger()
         if self._pool is not None:
             self._pool.close()
+        self.credentials.close()
 
     def call(
         self,
@@ -138,10 +140,15 @@ class ApiClient:
         status = exchange.response.status
         if status < 300:
             return body
+        raise self._status_error(status, body, action)
+
+    def _status_error(self, status: int, body: bytes, action: str) -> KoError:
         error = status_error(status, body, action)
         if status == 401:
             error.next_step = self._certificate_advice() or error.next_step
-        raise error
+        if status in (400, 401, 403) and not self._has_tls and self.config.user != UserEntry():
+            error.next_step = tr("Credentials are sent only to a server whose address starts with https://.")
+        return error
 
     def open(
         self,
@@ -158,26 +165,37 @@ class ApiClient:
         """Send a request with ``body`` as JSON, and return before the body of the response is read."""
         payload = None if body is None else msgspec.json.encode(body, enc_hook=encode_phrase)
         headers = {"Accept": accept}
-        if self.config.compression:
+        if not self.config.cluster.disable_compression:
             headers["Accept-Encoding"] = "gzip"
         if payload:
             headers["Content-Type"] = content_type
         target = f"{path}?{urlencode(query)}" if query else path
-        timeout = Timeout(connect=self.connect_timeout, read=read_timeout or self.read_timeout)
+        seconds = self.request_timeout or read_timeout or READ_S
         try:
             return self.send(
-                Request(method, target, headers, timeout, payload, may_repeat=method == "GET"), abort
+                Request(
+                    method,
+                    target,
+                    headers,
+                    self.connect_timeout,
+                    seconds,
+                    payload,
+                    may_repeat=method == "GET",
+                ),
+                abort,
             )
         except NETWORK_ERRORS as error:
             raise self.network_error(error, abort) from None
 
     def read_body(self, exchange: Exchange, action: str) -> bytes:
         """Return the whole body. Raises ApiUnavailableError if the connection fails or the body exceeds BODY_LIMIT."""
+        if exchange.body is not None:
+            return exchange.body
         chunks = []
         size = 0
         try:
             with closing(exchange), self.stall.waiting():
-                for chunk in body_chunks(exchange.response):
+                for chunk in exchange.chunks():
                     self.stall.on_data()
                     chunks.append(chunk)
                     size += len(chunk)
@@ -185,10 +203,40 @@ class ApiClient:
                         raise response_too_large(action, BODY_LIMIT)
         except NETWORK_ERRORS as error:
             raise self.network_error(error, exchange.abort) from None
-        return b"".join(chunks)
+        exchange.body = b"".join(chunks)
+        return exchange.body
 
     def send(self, request: Request, abort: Abort) -> Exchange:
         """Send a request as the user, and repeat it after a 401 or 429. Raises NETWORK_ERRORS."""
+        try:
+            exchange = self._send_with_retries(request, abort)
+        except UnauthorizedError:
+            self._doubts_login = True
+            raise
+        if exchange.response.status == 401:
+            self._doubts_login = True
+        elif "Upgrade" not in request.headers and exchange.response.status < 300:
+            self._was_logged_in = True
+        return exchange
+
+    def check_login(self) -> None:
+        """Raise UnauthorizedError if the login is not valid. That takes a request only after another was refused.
+
+        The refusal alone proves nothing: the 401 for an exec can come from a kubelet.
+        """
+        if not self._doubts_login:
+            return
+        try:
+            self.call("GET", "/api")
+        except UnauthorizedError as error:
+            if self._was_logged_in:
+                error.title = tr("The login has expired")
+            raise
+        except KoError:
+            pass  # not a matter of the login
+        self._doubts_login = False
+
+    def _send_with_retries(self, request: Request, abort: Abort) -> Exchange:
         may_renew = True
         retries = 0
         while not abort.triggered:
@@ -197,12 +245,15 @@ class ApiClient:
             delay = retry_delay(exchange.response, retries)
             if delay is not None:
                 retries += 1
-            elif exchange.response.status == 401 and may_renew and self.credentials.renew(identity):
+                self.read_body(exchange, request.method)  # so that a busy server needs no new TLS handshake
+                abort.wait(delay)
+            elif exchange.response.status == 401 and may_renew:
+                self.read_body(exchange, request.method)  # a login may take longer than the deadline
                 may_renew = False
+                if not self.credentials.renew(identity):
+                    return exchange
             else:
                 return exchange
-            self.read_body(exchange, request.method)  # so that a busy server needs no new TLS handshake
-            abort.wait(delay or 0)
         raise ConnectionAbortedError
 
     def _send_as(self, identity: Identity, request: Request, abort: Abort) -> Exchange:
@@ -231,14 +282,14 @@ class ApiClient:
             certificate_and_key = (identity.certificate, identity.key)
             if self._pool is None or self._certificate_and_key != certificate_and_key:
                 tls = tls_context(self.config, identity) if self._has_tls else None
-                self._pool = open_pool(self.origin, self._proxy, tls, self.config.tls_server_name)
+                self._pool = open_pool(self.origin, self._proxy, tls, self.config.cluster.tls_server_name)
                 self._certificate_and_key = certificate_and_key
             return self._pool
 
     def _identity_headers(self, identity: Identity) -> list[tuple[str, str]]:
         headers = [("User-Agent", USER_AGENT)]
-        if identity.authorization:
-            headers.append(("Authorization", identity.authorization))
+        if authorization := self._url_login.authorization or identity.authorization:
+            headers.append(("Authorization", authorization))
         if (impersonation := self.config.impersonate) is not None:
             headers.append(("Impersonate-User", impersonation.user))
             headers += [("Impersonate-Group", group) for group in impersonation.groups]
@@ -266,6 +317,28 @@ class ApiClient:
                 "The client certificate of this context expired {ended}: get a new kubeconfig.", ended=expiry
             )
         return ""
+
+
+def _server_url(config: ContextConfig) -> SplitResult:
+    """Return the URL of the server. Raises KubeconfigError if it is invalid, or its name in TLS is."""
+    url = split_url(config.cluster.server, "server", "http")
+    if url.scheme not in ("http", "https"):
+        raise KubeconfigError(
+            tr(
+                "Unsupported server address: {scheme}://{hostname}.",
+                scheme=url.scheme,
+                hostname=url.hostname,
+            ),
+            tr("Use https://."),
+        )
+    if config.cluster.tls_server_name:
+        split_url(config.cluster.tls_server_name, "tls-server-name", "https")  # raises if it is invalid
+    return url
+
+
+def _login_in(url: SplitResult) -> Identity:
+    """Return the user and password in a URL. As in kubectl, they win over a token."""
+    return Identity(basic(unquote(url.username), unquote(url.password or ""))) if url.username else Identity()
 
 
 def _clock_difference(date: str) -> float:

@@ -14,9 +14,15 @@ from typing import Any
 import msgspec
 from urllib3.exceptions import ConnectTimeoutError
 
-from ko_tui.backend.access.kube.http import NotConnectedError, root_cause
+from ko_tui.backend.access.kube.http import DeadlineError, NotConnectedError, root_cause
 from ko_tui.backend.access.kube.proxy import Proxy
-from ko_tui.backend.access.source import ApiUnavailableError, ForbiddenError, NotFoundError, UnauthorizedError
+from ko_tui.backend.access.source import (
+    ApiUnavailableError,
+    ForbiddenError,
+    NotFoundError,
+    UnauthorizedError,
+    more_time_advice,
+)
 from ko_tui.errors import ClusterError, KoError, hide_secrets
 from ko_tui.i18n import N_, tr
 from ko_tui.util.decoders import json_decoder
@@ -177,7 +183,7 @@ def connection_error(error: Exception, server: str, proxy: Proxy | None) -> ApiU
         if not isinstance(error, NotConnectedError) or not (
             proxy or isinstance(error.__cause__, ConnectTimeoutError)
         ):
-            return _timeout_error(server)
+            return _timeout_error(server, cause)
         problem = tr("{server} did not respond in time.", server=server)
     elif isinstance(error, NotConnectedError):
         problem = tr("{server}: {cause}.", server=server, cause=describe_failure(cause))
@@ -188,9 +194,17 @@ def connection_error(error: Exception, server: str, proxy: Proxy | None) -> ApiU
     return ApiUnavailableError(problem, next_step)
 
 
-def _timeout_error(server: str) -> ApiUnavailableError:
+def _timeout_error(server: str, cause: TimeoutError) -> ApiUnavailableError:
+    problem = tr("{server} accepts connections, but did not respond in time.", server=server)
+    if isinstance(cause, DeadlineError):
+        problem = tr(
+            "{server} accepts connections, but sent no complete response within {seconds:g} s. {advice}",
+            server=server,
+            seconds=cause.seconds,
+            advice=more_time_advice(cause.seconds),
+        )
     return ApiUnavailableError(
-        tr("{server} accepts connections, but did not respond in time.", server=server),
+        problem,
         tr(
             "Check kube-apiserver and etcd on the control plane nodes, and any load balancer or VPN in "
             "between. If it responds, kubectl get --raw '/readyz?verbose' shows what is failing."

@@ -46,6 +46,11 @@ class Abort:
         with self._lock:
             if not self.triggered:
                 self._triggered.set_result(None)
+        self.disconnect()
+
+    def disconnect(self) -> None:
+        """Shut the attached socket down. The call may then use another."""
+        with self._lock:
             if self._socket is not None:
                 _shut_down(self._socket)
 
@@ -58,10 +63,11 @@ class Abort:
         wait([self._triggered], seconds)
         return self.triggered
 
-    def run(self, step: Callable[[], None], clean_up: Callable[[], None]) -> None:
+    def run(self, step: Callable[[], None], clean_up: Callable[[], None], seconds: float) -> None:
         """Wait for a step that cannot be interrupted, such as resolving a name.
 
-        If the call is aborted first, raise ConnectionAbortedError, and call ``clean_up`` when the step has ended.
+        Raises ConnectionAbortedError if the call is aborted first, and TimeoutError after ``seconds``. ``clean_up`` is
+        then called when the step has ended.
         """
         outcome: Future[None] = Future()
 
@@ -73,10 +79,10 @@ class Abort:
                 outcome.set_exception(error)
 
         threading.Thread(target=copy_context().run, args=(run_step,), name="ko-connect", daemon=True).start()
-        wait([outcome, self._triggered], return_when=FIRST_COMPLETED)
-        if self.triggered:
+        wait([outcome, self._triggered], seconds, FIRST_COMPLETED)
+        if self.triggered or not outcome.done():
             outcome.add_done_callback(lambda _: clean_up())
-            raise ConnectionAbortedError
+            raise ConnectionAbortedError if self.triggered else TimeoutError("timed out")
         outcome.result()
 
     def attach(self, sock: socket.socket | None) -> None:

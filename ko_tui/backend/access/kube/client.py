@@ -18,7 +18,7 @@ from ko_tui.backend.access.kube.decoding import read_object
 from ko_tui.backend.access.kube.exec import run_exec
 from ko_tui.backend.access.kube.exec_errors import start_timeout
 from ko_tui.backend.access.kube.exec_stream import ExecRequest, ExecTiming
-from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig, Impersonation, load_kubeconfig
+from ko_tui.backend.access.kube.kubeconfig import ContextConfig, Impersonation, load_kubeconfig
 from ko_tui.backend.access.kube.limiter import ConcurrencyLimiter
 from ko_tui.backend.access.kube.lists import list_all
 from ko_tui.backend.access.kube.urls import collection_path, object_path
@@ -51,6 +51,7 @@ SHORT_PER_POD = 4
 LONG_EXECS = 32
 LONG_PER_POD = 4
 LONG_S = 120.0
+QUICK_S = 8.0  # --request-timeout replaces a limit of up to this; a longer one it can only raise
 ACCESS_REVIEWS = Resource("authorization.k8s.io", "v1", "selfsubjectaccessreviews", namespaced=False)
 
 
@@ -60,31 +61,31 @@ def open_live(
     impersonate: Impersonation | None = None,
     *,
     environment: Mapping[str, str] | None = None,
+    request_timeout: float = 0.0,
 ) -> LiveSource:
     """Return the cluster of a context, without connecting to it. Raises KubeconfigError.
 
-    ``environment`` replaces ``os.environ``.
+    ``environment`` replaces ``os.environ``. ``request_timeout`` is that of the option, in seconds.
     """
     config = load_kubeconfig(kubeconfig, environment).target(context, impersonate)
 
-    def reload_user() -> ConfigEntry:
-        return load_kubeconfig(kubeconfig, environment).target(config.context).user
+    def reload() -> ContextConfig:
+        return load_kubeconfig(kubeconfig, environment).target(config.context, impersonate)
 
-    return LiveSource(config, environment=environment, reload_user=reload_user)
+    return LiveSource(config, environment=environment, reload=reload, request_timeout=request_timeout)
 
 
-def credentials_for(
-    config: ContextConfig, reload_user: Callable[[], ConfigEntry] | None = None
-) -> Credentials:
-    """Return the credentials of a context's user, in kubectl's order of precedence."""
+def credentials_for(config: ContextConfig, reload: Callable[[], ContextConfig] | None = None) -> Credentials:
+    """Return the credentials of a context's user. As in kubectl, a plugin comes last, and plain HTTP gets none."""
     user = config.user
-    provider = user.values.get("auth-provider")
-    if isinstance(provider, dict):
-        settings = provider.get("config") or {}
-        register_secrets(*(str(value) for name, value in settings.items() if re.search("token|secret", name)))
-    if user.values.get("exec"):
-        return PluginCredentials(config)
-    return KubeconfigCredentials(user, reload_user)
+    if not config.cluster.has_tls:
+        return Credentials()
+    if user.auth_provider:
+        settings = user.auth_provider.config
+        register_secrets(*(value for name, value in settings.items() if re.search("token|secret", name)))
+    if user.plugin and not (user.has_token_or_password or user.has_certificate):
+        return PluginCredentials(config, user.plugin)
+    return KubeconfigCredentials(config, reload)
 
 
 class LiveSource:
@@ -102,7 +103,8 @@ class LiveSource:
         environment: Mapping[str, str] | None = None,
         timing: ExecTiming | None = None,
         backoff: Backoff | None = None,
-        reload_user: Callable[[], ConfigEntry] | None = None,
+        reload: Callable[[], ContextConfig] | None = None,
+        request_timeout: float = 0.0,
     ) -> None:
         self.timing = timing or ExecTiming()
         self.backoff = backoff or Backoff()
@@ -110,13 +112,16 @@ class LiveSource:
             kind="live",
             label=config.context,
             cluster=config.cluster_name,
-            server=re.sub(r"^([\w+.-]+://)?[^/?#]*@", r"\1", config.server),  # without user:password
+            server=re.sub(
+                r"^([\w+.-]+://)?[^/?#]*@", r"\1", config.cluster.server.rstrip("/")
+            ),  # without user:password
             user=config.impersonate.user if config.impersonate else config.user_name,
             namespace=config.namespace,
         )
         self._config = config
         self._environment = environment
-        self._reload_user = reload_user
+        self._credentials = credentials_for(config, reload)
+        self._request_timeout = request_timeout
         self._lock = threading.Lock()
         self._opened_client: ApiClient | None = None
         self._closed = False
@@ -129,8 +134,12 @@ class LiveSource:
     def _client(self) -> ApiClient:
         with self._lock:
             if self._opened_client is None:
-                credentials = credentials_for(self._config, self._reload_user)
-                self._opened_client = ApiClient(self._config, credentials, environment=self._environment)
+                self._opened_client = ApiClient(
+                    self._config,
+                    self._credentials,
+                    environment=self._environment,
+                    request_timeout=self._request_timeout,
+                )
                 if self._closed:
                     self._opened_client.close()
             return self._opened_client
@@ -147,6 +156,15 @@ class LiveSource:
     def busy_for(self) -> float:
         """Seconds for which automatic refreshes should pause, because the server has responded with 429."""
         return self._opened_client.throttle.seconds if self._opened_client else 0.0
+
+    def run_plugin(self) -> None:
+        """Log in now if that takes a credential plugin. Raises LoginError."""
+        if isinstance(self._credentials, PluginCredentials):
+            self._client.credentials.identity()
+
+    def check_login(self) -> None:
+        """Raise UnauthorizedError if requests fail because the login is not valid."""
+        self._client.check_login()
 
     def list(self, resource: Resource, **options: Unpack[ListOptions]) -> Listing:
         return list_all(self._client, resource, **options)
@@ -171,6 +189,8 @@ class LiveSource:
         """Run a command. Its ``timeout`` starts when it gets a slot. Cancelling closes the stream at once."""
         request = ExecRequest(pod, argv, **options)
         limiter = self._long_execs if request.timeout > LONG_S else self._short_execs
+        if self._request_timeout and request.timeout <= max(QUICK_S, self._request_timeout):
+            request.timeout = self._request_timeout
         key = f"{pod.namespace}/{pod.name}"
         queued_at = time.monotonic()
         with self._client.new_abort(request.cancel) as abort, limiter.slot(key, abort) as has_slot:

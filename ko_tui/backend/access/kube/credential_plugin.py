@@ -1,232 +1,191 @@
-"""Credential plugins: ``users[].user.exec`` of a kubeconfig.
-
-The official client is not used for them. It lets them take over the terminal, runs several at once, and continues
-without credentials when they fail.
-"""
+"""Credential plugins: ``users[].user.exec`` of a kubeconfig (Kubernetes reference, "Client Authentication")."""
 
 from __future__ import annotations
 
-import base64
-import json
 import math
 import os
 import signal
-import subprocess
-import time
-from collections.abc import Mapping, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor, wait
-from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
-from typing import IO, Any
+from typing import Annotated, Any
 
-from ko_tui.backend.access.kube.credentials import Credentials, Identity, bearer
-from ko_tui.backend.access.kube.kubeconfig import ContextConfig, string_list
-from ko_tui.backend.access.source import UnauthorizedError
+import msgspec
+
+from ko_tui.backend.access.kube.credentials import RETRY_S, Credentials
+from ko_tui.backend.access.kube.identity import Identity, bearer
+from ko_tui.backend.access.kube.kubeconfig import ContextConfig
+from ko_tui.backend.access.kube.kubeconfig_fields import PLUGIN_API, ClusterEntry, Plugin
+from ko_tui.backend.access.kube.plugin_process import OUTPUT_LIMIT, STDIN, PluginProcess
+from ko_tui.backend.access.source import LoginError
+from ko_tui.errors import UsageError, reason_of
 from ko_tui.i18n import tr
+from ko_tui.util.go_yaml import GoLoader
+from ko_tui.util.login import LoginTerminal
+from ko_tui.util.regex import regex
+from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
-API_GROUP = "client.authentication.k8s.io"
-VERSIONS = (f"{API_GROUP}/v1", f"{API_GROUP}/v1beta1")
-TIMEOUT_S = 30.0
-EXPIRY_MARGIN_S = 10.0
-STDERR_SHOWN = 2000  # characters
-OUTPUT_LIMIT = 1024 * 1024  # bytes
+UNATTENDED_S = 30.0
+ATTENDED_S = 900.0  # a device code is usually valid for up to 15 minutes
+MESSAGE_SHOWN = 500  # characters
+_CONTROL_SEQUENCE = regex(r"\x1b\[[0-9;?]*[A-Za-z]")
+
+
+class _Status(msgspec.Struct, rename="camel"):
+    token: str | None = None
+    client_certificate_data: str | None = None
+    client_key_data: str | None = None
+    expiration_timestamp: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
+
+
+class _ExecCredential(msgspec.Struct, rename="camel"):
+    api_version: str
+    status: _Status
+    kind: str = "ExecCredential"
 
 
 class PluginCredentials(Credentials, eq=False):
-    """Credentials from a plugin, cached until shortly before they expire. Only one plugin runs at a time."""
+    """Credentials from a plugin, cached until they expire. ``timeout`` applies where no user can log in."""
 
     _config: ContextConfig
-    timeout: float = TIMEOUT_S
+    _plugin: Plugin
+    timeout: float = UNATTENDED_S
+    _has_prompted: bool = False
+    _renewed: Identity | None = None  # after a 401
+    _renewed_at: float = 0.0
 
     def renew(self, refused: Identity) -> bool:
-        super().renew(refused)
-        return True
+        with self._lock:
+            if refused is not self._identity:
+                return True  # the plugin has run since, even if it printed the same token
+            if refused is self._renewed and self.clock() < self._renewed_at + RETRY_S:
+                return False  # otherwise each request would start another login
+            super().renew(refused)
+            self._renewed = self._identity
+            self._renewed_at = self.clock()
+            return True
+
+    def _retry_delay(self) -> float:
+        return math.inf if self._has_prompted else super()._retry_delay()
 
     def _obtain(self) -> tuple[Identity, float]:
-        spec = self._checked_spec()
-        status = self._parse_status(self._run(spec), spec["apiVersion"])
-        return self._identity_of(status), self._expiry_of(status)
+        status = self._parse_status(self._run())
+        certificate = (status.client_certificate_data or "").encode()
+        key = (status.client_key_data or "").encode()
+        if bool(certificate) != bool(key):
+            raise self._error(tr("printed only one of a certificate and its key."))
+        if not (status.token or certificate):
+            raise self._error(tr("printed neither a token nor a certificate with its key."))
+        expiry = status.expiration_timestamp
+        identity = Identity(bearer(status.token or ""), certificate, key)
+        if expiry is None or expiry.year == 1:  # Go's zero time
+            return identity, math.inf
+        return identity, expiry.timestamp()
 
-    def _checked_spec(self) -> Mapping[str, Any]:
-        """Return the user's ``exec`` entry. Raises UnauthorizedError if it is invalid or needs a terminal."""
-        spec = self._config.user.values["exec"]
-        if not isinstance(spec, dict) or not spec.get("command"):
-            raise self._error(tr("has no command."))
-        version = str(spec.get("apiVersion") or "")
-        if version not in VERSIONS:
-            raise self._error(
-                tr(
-                    "requires apiVersion {version!r}; supported versions: {names}.",
-                    version=version,
-                    names=" and ".join(VERSIONS),
-                )
-            )
-        mode = str(spec.get("interactiveMode") or "IfAvailable")
-        if mode not in ("Never", "IfAvailable", "Always"):
-            raise self._error(
-                tr(
-                    "has the invalid interactiveMode {mode!r}. Use Never, IfAvailable or Always.",
-                    mode=mode,
-                )
-            )
-        if mode == "Always":
+    def _run(self) -> bytes:
+        """Run the plugin and return its standard output."""
+        plugin = self._plugin
+        terminal = LoginTerminal.current
+        is_interactive = terminal is not None and os.isatty(STDIN) and plugin.interactive_mode != "Never"
+        if plugin.interactive_mode == "Always" and not is_interactive:
             raise self._error(
                 tr("needs a terminal to prompt for input (interactiveMode: Always), but none is available."),
-                tr("Log in with kubectl first, or use a kubeconfig whose plugin can run unattended."),
+                tr("Start ko-tui again on a terminal."),
             )
-        return spec
-
-    def _run(self, spec: Mapping[str, Any]) -> bytes:
-        """Run the plugin and return its standard output."""
-        process = self._start(spec)
-        with ThreadPoolExecutor(2) as pool:
-            pipes = (process.stdout, process.stderr)
-            readers = [pool.submit(_read_limited, pipe, process) for pipe in pipes if pipe]
-            ended_in_time = _wait_or_kill(process, readers, self.timeout)
-        process.wait()
-        if not ended_in_time:
-            raise self._error(tr("did not respond within {limit:g} s.", limit=self.timeout))
-        stdout, stderr = (reader.result() for reader in readers)
-        if max(len(stdout), len(stderr)) > OUTPUT_LIMIT:
-            raise self._error(tr("printed more than {limit} MiB.", limit=OUTPUT_LIMIT >> 20))
-        if process.returncode != 0:
-            message = stderr.decode("utf-8", "replace").strip()[-STDERR_SHOWN:]
-            ended = tr("exited with status {code}", code=process.returncode)
-            raise self._error(ended + (f": {message}" if message else "."))
-        return stdout
-
-    def _start(self, spec: Mapping[str, Any]) -> subprocess.Popen[bytes]:
-        command = str(spec["command"])
-        if os.sep in command:
-            command = str(self._config.user.base / command)
-        argv = [command, *string_list(spec.get("args"), "exec.args")]
-        environment = self._environment(spec)
+        seconds = self.timeout if terminal is None else ATTENDED_S
+        process = PluginProcess(
+            (plugin.command, *plugin.args), seconds, self._closed, is_interactive=is_interactive
+        )
         try:
-            return subprocess.Popen(
-                argv,
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.PIPE,
-                env=environment,
-                start_new_session=True,
-            )
-        except OSError as error:
+            process.run(self._environment(is_interactive=is_interactive), terminal)
+        except (OSError, ValueError) as error:
             raise self._error(
-                tr("cannot be started: {reason} ({command}).", reason=error.strerror, command=command),
-                str(spec.get("installHint") or "").strip(),
+                tr(
+                    "cannot be started: {reason} ({command}).",
+                    reason=reason_of(error),
+                    command=plugin.command,
+                ),
+                plugin.install_hint.strip() or tr("Install it, or correct exec.command in the kubeconfig."),
             ) from None
-        except ValueError as error:  # a null character in an argument or a variable
-            raise self._error(tr("cannot be started: {error}.", error=error)) from None
+        self._has_prompted = process.has_prompted
+        if process.status != 0:
+            raise self._error(_describe_failure(process, seconds))
+        return bytes(process.stdout)
 
-    def _environment(self, spec: Mapping[str, Any]) -> dict[str, str]:
-        environment = dict(os.environ)
-        for variable in spec.get("env") or ():
-            if not isinstance(variable, dict):
-                raise self._error(tr("has an env that is not a list of names and values."))
-            environment[str(variable.get("name"))] = str(variable.get("value"))
-        info: dict[str, Any] = {"interactive": False}
-        if spec.get("provideClusterInfo"):
-            info["cluster"] = _cluster_info(self._config)
-        request = {"kind": "ExecCredential", "apiVersion": spec["apiVersion"], "spec": info}
-        return environment | {"KUBERNETES_EXEC_INFO": json.dumps(request)}
+    def _environment(self, *, is_interactive: bool) -> dict[str, str]:
+        spec: dict[str, Any] = {"interactive": is_interactive}
+        if self._plugin.provide_cluster_info:
+            spec["cluster"] = _cluster_info(self._config.cluster)
+        request = {"kind": "ExecCredential", "apiVersion": self._plugin.api_version, "spec": spec}
+        variables = {variable.name: variable.value for variable in self._plugin.env}
+        return {**os.environ, **variables, "KUBERNETES_EXEC_INFO": msgspec.json.encode(request).decode()}
 
-    def _parse_status(self, output: bytes, version: str) -> Mapping[str, Any]:
-        """Return the status of the ExecCredential that the plugin printed."""
+    def _parse_status(self, output: bytes) -> _Status:
+        """Return the status of the ExecCredential that the plugin printed, as JSON or YAML."""
         try:
-            credential = json.loads(output)
-            kind = credential["kind"]
-            api_version = credential["apiVersion"]
-            status = credential.get("status") or {}
-        except (ValueError, KeyError, TypeError, RecursionError):
+            document = next(iter(read_yaml(output.strip(), "", GoLoader)), None)
+            credential = msgspec.convert(document, _ExecCredential)
+        except msgspec.ValidationError as error:
+            raise self._error(tr("printed an invalid ExecCredential: {error}.", error=error)) from None
+        except (YAMLError, UsageError):
             raise self._error(tr("did not print an ExecCredential.")) from None
-        if kind != "ExecCredential" or api_version != version or not isinstance(status, dict):
+        if (credential.kind, credential.api_version) != ("ExecCredential", self._plugin.api_version):
             raise self._error(
                 tr(
                     "printed {kind} of {api_version} where ExecCredential of {version} was expected.",
-                    kind=kind,
-                    api_version=api_version,
-                    version=version,
+                    kind=credential.kind,
+                    api_version=credential.api_version,
+                    version=self._plugin.api_version,
                 )
             )
-        return status
+        return credential.status
 
-    def _identity_of(self, status: Mapping[str, Any]) -> Identity:
-        certificate = str(status.get("clientCertificateData") or "").encode()
-        key = str(status.get("clientKeyData") or "").encode()
-        token = str(status.get("token") or "")
-        if not token and not (certificate and key):
-            raise self._error(tr("printed neither a token nor a certificate with its key."))
-        return Identity(bearer(token), certificate, key)
-
-    def _expiry_of(self, status: Mapping[str, Any]) -> float:
-        timestamp = status.get("expirationTimestamp")
-        if not timestamp:
-            return math.inf
-        try:
-            return datetime.fromisoformat(str(timestamp)).timestamp() - EXPIRY_MARGIN_S
-        except ValueError:
-            raise self._error(tr("printed an invalid expiry: {stamp!r}.", stamp=timestamp)) from None
-
-    def _error(self, problem: str, next_step: str = "") -> UnauthorizedError:
-        spec = self._config.user.values.get("exec")
-        name = Path(str(spec.get("command") or "?")).name if isinstance(spec, dict) else "?"
-        return UnauthorizedError(
+    def _error(self, problem: str, next_step: str = "") -> LoginError:
+        return LoginError(
             tr(
                 "The credential plugin {name} of user {user_name!r} {problem}",
-                name=name,
+                name=Path(self._plugin.command).name,
                 user_name=self._config.user_name,
                 problem=problem,
             ),
-            next_step or tr("Run kubectl get --raw /version with the same kubeconfig to see its error."),
-            title=tr("The credential plugin failed"),
+            next_step or _login_advice(),
+            title=tr("The login has expired") if self._identity else "",
         )
 
 
-def _cluster_info(config: ContextConfig) -> dict[str, Any]:
+def _login_advice() -> str:
+    terminal = LoginTerminal.current
+    if terminal is None:
+        return tr("Log in with kubectl in another terminal, or start ko-tui again.")
+    if terminal.has_screen:
+        return tr("Press r to log in.")
+    return tr("Try again, or check the user of this context in the kubeconfig.")
+
+
+def _describe_failure(process: PluginProcess, seconds: float) -> str:
+    if process.exceeds_limit:
+        return tr("printed more than {limit} MiB.", limit=OUTPUT_LIMIT >> 20)
+    if process.status in (-signal.SIGINT, 128 + signal.SIGINT):
+        return tr("was cancelled.")
+    if process.status is None:
+        ending = tr("did not finish within {limit:g} s", limit=seconds)
+    else:
+        ending = tr("exited with status {code}", code=process.status)
+    text = _CONTROL_SEQUENCE.sub("", process.messages.decode("utf-8", "replace"))
+    if process.has_prompted:
+        text = text.strip().rpartition("\n")[2]  # the user has seen the rest
+    message = " ".join(text.split())[-MESSAGE_SHOWN:].rstrip(".:")
+    return f"{ending}: {message}." if message else f"{ending}."
+
+
+def _cluster_info(cluster: ClusterEntry) -> dict[str, Any]:
     """Return ``spec.cluster`` of an ExecCredential."""
-    extensions = (entry for entry in config.cluster.values.get("extensions") or () if isinstance(entry, dict))
-    plugin_settings = (
-        entry.get("extension") for entry in extensions if entry.get("name") == f"{API_GROUP}/exec"
-    )
     info = {
-        "server": config.server,
-        "tls-server-name": config.tls_server_name,
-        "insecure-skip-tls-verify": config.insecure,
-        "certificate-authority-data": base64.b64encode(
-            config.cluster.content("certificate-authority")
-        ).decode(),
-        "proxy-url": config.proxy_url,
-        "disable-compression": not config.compression,
-        "config": next(plugin_settings, None),
+        "server": cluster.server,
+        "tls-server-name": cluster.tls_server_name,
+        "insecure-skip-tls-verify": cluster.insecure_skip_tls_verify,
+        "certificate-authority-data": bytes(cluster.authority()),
+        "proxy-url": cluster.proxy_url,
+        "disable-compression": cluster.disable_compression,
     }
-    return {name: value for name, value in info.items() if value}
-
-
-def _read_limited(pipe: IO[bytes], process: subprocess.Popen[bytes]) -> bytes:
-    """Return up to OUTPUT_LIMIT + 1 bytes of a pipe. Kill the process if it printed more than the limit."""
-    with pipe:
-        output = pipe.read(OUTPUT_LIMIT + 1)
-    if len(output) > OUTPUT_LIMIT:
-        _kill(process)
-    return output
-
-
-def _wait_or_kill(process: subprocess.Popen[bytes], readers: Sequence[Future[bytes]], seconds: float) -> bool:
-    """Return whether a process closed its pipes and ended in time. Kill it if it did not, and on Ctrl-C."""
-    deadline = time.monotonic() + seconds
-    ended = False
-    try:
-        if not wait(readers, seconds).not_done:
-            with suppress(subprocess.TimeoutExpired):
-                process.wait(max(0.1, deadline - time.monotonic()))
-                ended = True
-    finally:
-        if not ended:
-            _kill(process)
-    return ended
-
-
-def _kill(process: subprocess.Popen[bytes]) -> None:
-    with suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
+    settings = (entry.extension for entry in cluster.extensions if entry.name == f"{PLUGIN_API}/exec")
+    return {name: value for name, value in info.items() if value} | {"config": next(settings, None)}

@@ -18,8 +18,6 @@ from contextlib import closing
 from http.client import HTTPException
 from urllib.parse import quote, urlencode
 
-from urllib3 import Timeout
-
 from ko_tui.backend.access.kube.api_client import ApiClient
 from ko_tui.backend.access.kube.api_errors import describe_failure
 from ko_tui.backend.access.kube.cancel import Abort
@@ -45,6 +43,7 @@ def run_exec(client: ApiClient, request: ExecRequest, abort: Abort, timing: Exec
         if exchange.response.status != 101:
             action = f"exec in {request.pod}"
             raise handshake_error(exchange.response.status, client.read_body(exchange, action), action)
+        exchange.set_deadline(None)  # the stream has its own
         stream = ExecStream(exchange, request, timing)
         code = stream.run()
     stderr = b"".join(stream.stderr)
@@ -64,8 +63,8 @@ def with_time_limit(request: ExecRequest) -> list[str]:
 
 def _handshake(client: ApiClient, request: ExecRequest, abort: Abort, timing: ExecTiming) -> Exchange:
     """Send the opening handshake (RFC 6455, section 4.1) like any other request, with the same user and proxy."""
-    seconds = max(MIN_TIMEOUT_S, min(timing.handshake, request.timeout))
-    timeout = Timeout(connect=min(seconds, client.connect_timeout), read=seconds)
+    seconds = max(MIN_TIMEOUT_S, min(client.request_timeout or timing.handshake, request.timeout))
+    connect_seconds = min(seconds, client.connect_timeout)
     headers = {
         "Connection": "Upgrade",
         "Upgrade": "websocket",
@@ -74,7 +73,7 @@ def _handshake(client: ApiClient, request: ExecRequest, abort: Abort, timing: Ex
         "Sec-WebSocket-Protocol": PROTOCOL,
     }
     try:
-        return client.send(Request("GET", _exec_target(request), headers, timeout), abort)
+        return client.send(Request("GET", _exec_target(request), headers, connect_seconds, seconds), abort)
     except (*NETWORK_ERRORS, RequestCancelledError) as error:
         if abort.triggered:
             raise ExecCancelledError(tr("Cancelled before it started.")) from None
@@ -85,9 +84,9 @@ def _handshake(client: ApiClient, request: ExecRequest, abort: Abort, timing: Ex
         cause = root_cause(error)
         if isinstance(cause, TimeoutError):
             problem = tr(
-                "The API server did not start the command in {pod} within {seconds:.2g} s.",
+                "The API server did not start the command in {pod} within {seconds:g} s.",
                 pod=request.pod,
-                seconds=seconds,
+                seconds=round(seconds, 2),
             )
             raise start_timeout(problem) from None
         if isinstance(cause, HTTPException):

@@ -100,6 +100,7 @@ def start_timeout(problem: str) -> ExecTimeoutError:
     """Return the error for a command that did not start in time."""
     next_step = tr(
         "The kubelet of its node may be unresponsive. Check kubectl get nodes, kubectl describe node NODE."
+        " If it is only slow, use --request-timeout."
     )
     return ExecTimeoutError(problem, next_step, begun=False)
 

@@ -24,9 +24,9 @@ from ko_tui.backend.access.source import (
     ExecError,
     ExecInterruptedError,
     ExecOutputLimitError,
-    ExecTimeoutError,
     OnBytes,
     PodRef,
+    command_timeout,
     program_name,
 )
 from ko_tui.i18n import tr
@@ -146,7 +146,7 @@ class ExecStream:
         """Raise ExecError if the command is cancelled, late or silent. Queue a ping if one is due."""
         self._check_cancelled()
         if now >= self._deadline and not self.ended_at:
-            raise self._timeout_error()
+            raise command_timeout(self._request.pod, self._request.argv, self._request.timeout)
         if now >= self._silence_deadline():
             raise ExecInterruptedError(
                 tr(
@@ -158,18 +158,6 @@ class ExecStream:
         if now >= self._next_ping_at:
             self._next_ping_at = now + self._timing.ping
             self._websocket.ping()
-
-    def _timeout_error(self) -> ExecTimeoutError:
-        request = self._request
-        return ExecTimeoutError(
-            tr(
-                "{program} in {pod} did not finish within {timeout:g} s.",
-                program=program_name(request.argv),
-                pod=request.pod,
-                timeout=request.timeout,
-            ),
-            tr("Try a narrower query or a longer timeout."),
-        )
 
     def _write(self) -> None:
         """Write one whole frame. Through an HTTPS proxy, urllib3 cannot resume a partial write."""

@@ -1,14 +1,16 @@
-"""Requests through urllib3, with what it lacks: another thread can abort them, and they can switch to WebSocket."""
+"""Requests through urllib3, with what it lacks: a deadline, an abort from another thread, and a switch to WebSocket."""
 
 from __future__ import annotations
 
 import http.client
 import socket
 import ssl
+import threading
 import time
 import warnings
 import zlib
 from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
 from io import BufferedReader
@@ -26,6 +28,7 @@ from ko_tui.i18n import tr
 CHUNK = 64 * 1024
 MAX_IDLE_CONNECTIONS = 16
 MAX_IDLE_S = 5.0  # an older connection is used only for requests that can be repeated
+CONNECT_STEPS = 3  # the lookup, TCP and TLS may each take the connect timeout
 NETWORK_ERRORS = (HTTPError, OSError)
 
 # The kernel closes a connection within 14 s after its peer has gone (tcp(7)). macOS has TCP_KEEPALIVE.
@@ -40,31 +43,77 @@ class BadResponseError(HTTPError):
     """The body of a response is damaged."""
 
 
+class DeadlineError(TimeoutError):
+    """A response was not complete after ``seconds``."""
+
+    def __init__(self, seconds: float) -> None:
+        super().__init__(tr("no complete response within {seconds:g} s", seconds=seconds))
+        self.seconds = seconds
+
+
 class Request(Struct, frozen=True):
-    """``target`` is the path with its query. ``may_repeat`` means that sending it twice does no harm."""
+    """``target`` is the path with its query. ``may_repeat`` means that sending it twice does no harm.
+
+    ``seconds`` is the time for the whole response, from when the request is sent.
+    """
 
     method: str
     target: str
     headers: Mapping[str, str]
-    timeout: Timeout
+    connect_seconds: float
+    seconds: float
     payload: bytes | None = None
     may_repeat: bool = False
 
 
 class Exchange:
-    """A request that was sent, and its response, whose body is not read yet."""
+    """A request that was sent, and its response."""
 
     response: BaseHTTPResponse
     sock: socket.socket
     reader: BufferedReader  # holds the bytes that arrived with the headers
     sent_at: float  # by ``time.monotonic``
+    body: bytes | None = None  # once it has been read whole
 
     def __init__(self, request: Request, abort: Abort) -> None:
         self.request = request
         self.abort = abort
+        self._timer: threading.Timer | None = None
+        self._missed: DeadlineError | None = None
+
+    def set_deadline(self, seconds: float | None) -> None:
+        """End the response in ``seconds``, also if data keeps arriving. None removes the deadline."""
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        if seconds is not None:
+            self._timer = threading.Timer(seconds, self._expire, (seconds,))
+            self._timer.daemon = True
+            self._timer.start()
+
+    def _expire(self, seconds: float) -> None:
+        self._missed = DeadlineError(seconds)
+        self.abort.disconnect()
+
+    @contextmanager
+    def reading(self) -> Iterator[None]:
+        """Raise DeadlineError if the deadline has cut what the block reads. That can look like a regular end."""
+        try:
+            yield
+        except NETWORK_ERRORS:
+            if self._missed is None:
+                raise
+        if self._missed is not None:
+            raise self._missed
+
+    def chunks(self) -> Iterator[bytes]:
+        """Yield the body as :func:`body_chunks` does, until the deadline."""
+        with self.reading():
+            yield from body_chunks(self.response)
 
     def close(self) -> None:
         """Close the connection, unless the whole body was read: then it is back in the pool."""
+        self.set_deadline(None)
         self.abort.attach(None)
         self.response.close()
 
@@ -81,8 +130,9 @@ class _AbortableConnection(HTTPConnection):
         return (is_recent or _current.get().request.may_repeat) and super().is_connected
 
     def connect(self) -> None:
+        exchange = _current.get()
         try:
-            _current.get().abort.run(super().connect, clean_up=self.close)
+            exchange.abort.run(super().connect, self.close, CONNECT_STEPS * exchange.request.connect_seconds)
         except (*NETWORK_ERRORS, http.client.HTTPException) as error:
             raise NotConnectedError from error
 
@@ -94,6 +144,7 @@ class _AbortableConnection(HTTPConnection):
             getattr(self.sock, "socket", self.sock)
         )  # below the inner TLS of an HTTPS proxy
         exchange.sent_at = self._used_at = time.monotonic()
+        exchange.set_deadline(exchange.request.seconds)
         super().request(*args, **kwargs)
 
     def response_class(self, sock: socket.socket, **kwargs: Any) -> http.client.HTTPResponse:  # type: ignore[override]
@@ -131,17 +182,21 @@ def send(pool: HTTPConnectionPool, request: Request, abort: Abort) -> Exchange:
     exchange = Exchange(request, abort)
     token = _current.set(exchange)
     try:
-        exchange.response = pool.urlopen(
-            request.method,
-            request.target,
-            request.payload,
-            request.headers,
-            timeout=request.timeout,
-            retries=False,
-            redirect=False,
-            assert_same_host=False,  # for plain HTTP, the host of the pool is the proxy
-            preload_content=False,
-        )
+        with exchange.reading():
+            exchange.response = pool.urlopen(
+                request.method,
+                request.target,
+                request.payload,
+                request.headers,
+                timeout=Timeout(connect=request.connect_seconds, read=None),
+                retries=False,
+                redirect=False,
+                assert_same_host=False,  # for plain HTTP, the host of the pool is the proxy
+                preload_content=False,
+            )
+    except BaseException:
+        exchange.set_deadline(None)
+        raise
     finally:
         _current.reset(token)
     return exchange

@@ -3,33 +3,33 @@
 The order is ``--kubeconfig``, every file of ``$KUBECONFIG``, ``~/.kube/config``, and then the service account of the
 pod that ko-tui runs in. The first file that defines a cluster, user or context wins. Paths are relative to the file
 that contains them (Kubernetes documentation, "Organizing Cluster Access").
-
-``kubernetes.config`` does not read the files: it takes the current context from the last one, so it could open another
-cluster than kubectl does, and it ignores impersonation. It provides the tokens, in ``credentials.py``.
 """
 
 from __future__ import annotations
 
-import base64
 import os
 from collections.abc import Iterable, Mapping
 from itertools import chain
 from pathlib import Path
-from typing import Any
+from typing import TypeVar
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
-from ko_tui.errors import UsageError, reason_of
-from ko_tui.i18n import N_, tr
+from ko_tui.backend.access.kube.kubeconfig_fields import (
+    ClusterEntry,
+    ConfigFile,
+    ContextEntry,
+    KubeconfigError,
+    UserEntry,
+)
+from ko_tui.i18n import tr
+from ko_tui.util.login import kubeconfig_paths
+
+EntryT = TypeVar("EntryT", bound=Struct)
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 IN_CLUSTER = "in-cluster"
-
-
-class KubeconfigError(UsageError):
-    """The kubeconfig is missing, unreadable or lacks a required entry."""
-
-    title = N_("The kubeconfig cannot be used")
 
 
 class Impersonation(Struct, frozen=True):
@@ -41,82 +41,39 @@ class Impersonation(Struct, frozen=True):
     extra: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
 
-class ConfigEntry(Struct, frozen=True):
-    """The values of one named entry, and the base directory of its relative paths."""
-
-    values: Mapping[str, Any]
-    base: Path
-
-    def text(self, key: str) -> str:
-        value = self.values.get(key)
-        return "" if value is None else str(value)
-
-    def path(self, key: str) -> Path | None:
-        name = self.text(key)
-        try:
-            return self.base / Path(name).expanduser() if name else None
-        except RuntimeError:
-            raise KubeconfigError(tr("{key} {name}: no such user.", key=key, name=name)) from None
-
-    def content(self, key: str) -> bytes:
-        """Return the value of ``<key>-data``, else the content of the file ``<key>``; b"" when neither is set."""
-        inline = self.text(f"{key}-data")
-        if inline:
-            try:
-                return base64.b64decode(inline, validate=False)
-            except ValueError as error:
-                raise KubeconfigError(
-                    tr("{key}-data is not base64: {error}.", key=key, error=error)
-                ) from None
-        path = self.path(key)
-        if path is None:
-            return b""
-        try:
-            return path.read_bytes()
-        except (OSError, ValueError) as error:
-            raise KubeconfigError(
-                tr("{key} {path} cannot be read: {reason}.", key=key, path=path, reason=reason_of(error))
-            ) from None
-
-
 class ContextConfig(Struct, frozen=True):
-    """The settings of one context: the server, its certificate authority, and the user."""
+    """The settings of one context, with absolute paths. ``user_file`` is the file that defines the user."""
 
     context: str
     cluster_name: str
     user_name: str
-    server: str
     namespace: str
-    cluster: ConfigEntry
-    user: ConfigEntry
+    cluster: ClusterEntry
+    user: UserEntry
     impersonate: Impersonation | None = None
-
-    @property
-    def insecure(self) -> bool:
-        return bool(self.cluster.values.get("insecure-skip-tls-verify"))
-
-    @property
-    def tls_server_name(self) -> str:
-        return self.cluster.text("tls-server-name")
-
-    @property
-    def proxy_url(self) -> str:
-        return self.cluster.text("proxy-url")
-
-    @property
-    def compression(self) -> bool:
-        return not self.cluster.values.get("disable-compression")
+    user_file: Path = Path()
 
 
-class Kubeconfig(Struct, frozen=True):
+class Kubeconfig(Struct):
     """The merged configuration."""
 
-    contexts: Mapping[str, ConfigEntry]
-    clusters: Mapping[str, ConfigEntry]
-    users: Mapping[str, ConfigEntry]
-    current: str
-    # Files of KUBECONFIG that do not exist. kubectl ignores them too.
-    missing: tuple[Path, ...] = ()
+    contexts: dict[str, ContextEntry] = {}
+    clusters: dict[str, ClusterEntry] = {}
+    users: dict[str, UserEntry] = {}
+    current: str = ""
+    user_files: dict[str, Path] = {}
+    missing: list[Path] = []  # files of KUBECONFIG that do not exist; kubectl ignores them too
+
+    def add(self, file: ConfigFile, path: Path) -> None:
+        """Add the entries of a file that no earlier one has."""
+        self.current = self.current or file.current_context
+        for context in file.contexts:
+            self.contexts.setdefault(context.name, context.context)
+        for cluster in file.clusters:
+            self.clusters.setdefault(cluster.name, _resolve(cluster.cluster, path, "certificate_authority"))
+        for user in file.users:
+            self.users.setdefault(user.name, _resolve_user(user.user, path))
+            self.user_files.setdefault(user.name, path)
 
     def _describe_contexts(self) -> str:
         note = ""
@@ -137,26 +94,28 @@ class Kubeconfig(Struct, frozen=True):
         entry = self.contexts.get(name)
         if entry is None:
             raise KubeconfigError(tr("Context {name!r} not found.", name=name), self._describe_contexts())
-        cluster = self.clusters.get(entry.text("cluster"))
-        if cluster is None or not cluster.text("server"):
+        cluster = self.clusters.get(entry.cluster)
+        if cluster is None or not cluster.server:
             raise KubeconfigError(
                 tr(
                     "The context {name!r} refers to the cluster {cluster!r}, which has no server.",
                     name=name,
-                    cluster=entry.text("cluster"),
+                    cluster=entry.cluster,
                 ),
                 tr("See kubectl config view."),
             )
-        user = self.users.get(entry.text("user"), ConfigEntry({}, cluster.base))
+        user = self.users.get(entry.user, UserEntry())
+        if mistake := next(chain(cluster.mistakes(), user.mistakes()), ""):
+            raise KubeconfigError(tr("Context {name!r}: {mistake}", name=name, mistake=mistake))
         return ContextConfig(
             name,
-            entry.text("cluster"),
-            entry.text("user"),
-            cluster.text("server").rstrip("/"),
-            entry.text("namespace") or "default",
+            entry.cluster,
+            entry.user,
+            entry.namespace or "default",
             cluster,
             user,
             _impersonation(user, impersonate),
+            self.user_files.get(entry.user, Path()),
         )
 
 
@@ -168,7 +127,7 @@ def load_kubeconfig(
     Without any file, and inside a pod, the result describes the pod's service account.
     """
     env = os.environ if environment is None else environment
-    merged = _merge(_files(kubeconfig, env))
+    merged = _merge(kubeconfig_paths(kubeconfig, env))
     if kubeconfig and merged.missing:
         raise KubeconfigError(
             tr("The file {path} does not exist.", path=merged.missing[0]), tr("Check --kubeconfig.")
@@ -185,19 +144,29 @@ def load_kubeconfig(
 
 
 def _merge(paths: Iterable[Path]) -> Kubeconfig:
-    entries: dict[str, dict[str, ConfigEntry]] = {"contexts": {}, "clusters": {}, "users": {}}
-    current = ""
-    missing = []
+    from ko_tui.backend.access.kube.kubeconfig_file import read_config  # yaml is slow to import
+
+    merged = Kubeconfig()
     for path in paths:
-        content = _read(path)
-        if content is None:
-            missing.append(path)
-            continue
-        current = current or str(content.get("current-context") or "")
-        for kind, by_name in entries.items():
-            for name, entry in _entries(content, kind, path):
-                by_name.setdefault(name, entry)
-    return Kubeconfig(entries["contexts"], entries["clusters"], entries["users"], current, tuple(missing))
+        if file := read_config(path):
+            merged.add(file, path.absolute())
+        else:
+            merged.missing.append(path)
+    return merged
+
+
+def _resolve(entry: EntryT, file: Path, *fields: str) -> EntryT:
+    """Return an entry with absolute paths in some of its fields."""
+    paths = {name: getattr(entry, name) for name in fields}
+    return replace(
+        entry, **{name: os.path.normpath(file.parent / path) for name, path in paths.items() if path}
+    )
+
+
+def _resolve_user(user: UserEntry, file: Path) -> UserEntry:
+    if user.plugin and os.sep in user.plugin.command:
+        user = replace(user, plugin=_resolve(user.plugin, file, "command"))
+    return _resolve(user, file, "client_certificate", "client_key", "token_file")
 
 
 def in_cluster(env: Mapping[str, str], account: Path = SERVICE_ACCOUNT) -> Kubeconfig | None:
@@ -210,91 +179,22 @@ def in_cluster(env: Mapping[str, str], account: Path = SERVICE_ACCOUNT) -> Kubec
     namespace = "default"
     if (account / "namespace").exists():
         namespace = (account / "namespace").read_text().strip() or namespace
-    context = {"cluster": IN_CLUSTER, "user": IN_CLUSTER, "namespace": namespace}
-    cluster = {"server": f"https://{host}:{port}", "certificate-authority": str(account / "ca.crt")}
     return Kubeconfig(
-        {IN_CLUSTER: ConfigEntry(context, account)},
-        {IN_CLUSTER: ConfigEntry(cluster, account)},
-        {IN_CLUSTER: ConfigEntry({"tokenFile": str(account / "token")}, account)},
+        {IN_CLUSTER: ContextEntry(IN_CLUSTER, IN_CLUSTER, env.get("POD_NAMESPACE") or namespace)},
+        {IN_CLUSTER: ClusterEntry(f"https://{host}:{port}", certificate_authority=str(account / "ca.crt"))},
+        {IN_CLUSTER: UserEntry(token_file=str(account / "token"))},
         IN_CLUSTER,
     )
 
 
-def _files(kubeconfig: str | None, env: Mapping[str, str]) -> list[Path]:
-    if kubeconfig:
-        return [Path(kubeconfig).expanduser()]
-    if env.get("KUBECONFIG"):
-        names = [name for name in env["KUBECONFIG"].split(os.pathsep) if name]
-        return [Path(name) for name in dict.fromkeys(names)]
-    home = env.get("HOME")
-    return [(Path(home) if home else Path.home()) / ".kube" / "config"]
-
-
-def _read(path: Path) -> dict[str, Any] | None:
-    """Return the content of a file, or None if it does not exist."""
-    from ko_tui.util.yaml_reader import YAMLError, read_yaml  # yaml is slow to import
-
-    try:
-        text = path.read_text(encoding="utf-8")
-    except FileNotFoundError:
-        return None
-    except (OSError, UnicodeDecodeError) as error:
-        raise KubeconfigError(
-            tr("{path} cannot be read: {reason}.", path=path, reason=reason_of(error)),
-            tr("Run ko-tui as a user who can read it, or specify another file with --kubeconfig."),
-        ) from None
-    try:
-        content = next(iter(read_yaml(text, path)), None)
-    except YAMLError as error:
-        # Report only the line: the message of a YAML error quotes the file, which contains secrets.
-        mark = getattr(error, "problem_mark", None)
-        position = tr(" (line {line})", line=mark.line + 1) if mark is not None else ""
-        raise KubeconfigError(
-            tr("{path} is not valid YAML{position}.", path=path, position=position)
-        ) from None
-    if content is None:
-        return {}
-    if not isinstance(content, dict):
-        raise KubeconfigError(tr("{path} is not a kubeconfig: it is not a mapping.", path=path))
-    return content
-
-
-def _entries(content: Mapping[str, Any], kind: str, path: Path) -> list[tuple[str, ConfigEntry]]:
-    entries = content.get(kind) or []
-    if not isinstance(entries, list):
-        raise KubeconfigError(tr("{path}: {kind} is not a list.", path=path, kind=kind))
-    named_entries = []
-    for entry in entries:
-        if not isinstance(entry, dict) or not entry.get("name"):
-            raise KubeconfigError(tr("{path}: an entry of {kind} has no name.", path=path, kind=kind))
-        values = entry.get(kind.removesuffix("s")) or {}
-        if not isinstance(values, dict):
-            raise KubeconfigError(
-                tr("{path}: {kind} {entry!r} is not a mapping.", path=path, kind=kind, entry=entry["name"])
-            )
-        named_entries.append((str(entry["name"]), ConfigEntry(values, path.absolute().parent)))
-    return named_entries
-
-
-def string_list(value: Any, key: str) -> tuple[str, ...]:
-    """Return the items of a list in the kubeconfig as text. Raises KubeconfigError for anything else."""
-    if not isinstance(value, list | None):
-        raise KubeconfigError(tr("{key} is not a list.", key=key))
-    return tuple(str(item) for item in value or ())
-
-
-def _impersonation(user: ConfigEntry, options: Impersonation | None) -> Impersonation | None:
+def _impersonation(user: UserEntry, options: Impersonation | None) -> Impersonation | None:
     """Return whom to impersonate. As in kubectl, each field comes from the command line, else from the kubeconfig."""
-    extra = user.values.get("as-user-extra") or {}
-    if not isinstance(extra, dict):
-        raise KubeconfigError(tr("as-user-extra is not a mapping."))
     options = options or Impersonation("")
     impersonation = Impersonation(
-        options.user or user.text("as"),
-        options.groups or string_list(user.values.get("as-groups"), "as-groups"),
-        options.uid or user.text("as-uid"),
-        options.extra
-        or {str(key): string_list(value, f"as-user-extra {key}") for key, value in extra.items()},
+        options.user or user.as_user,
+        options.groups or user.as_groups,
+        options.uid or user.as_uid,
+        options.extra or user.as_user_extra,
     )
     if impersonation == Impersonation(""):
         return None

@@ -23,7 +23,7 @@ from ko_tui.ovn.addresses import parse_address
 
 
 class Proxy(Struct, frozen=True):
-    """A proxy. ``scheme`` is http, https, socks5, or socks5h if the proxy resolves names."""
+    """A proxy. ``scheme`` is http, https, socks5 or socks5h. The proxy always resolves the names."""
 
     scheme: str
     host: str
@@ -41,15 +41,15 @@ class Proxy(Struct, frozen=True):
 
     def pool_manager(self) -> PoolManager:
         """Return a manager whose connections go through this proxy."""
-        url = f"{self.scheme}://{host_and_port(self.host, self.port)}"
+        address = host_and_port(self.host, self.port)
         if self.scheme.startswith("socks"):
-            return SOCKSProxyManager(url, self.user, self.password)
+            return SOCKSProxyManager(f"socks5h://{address}", self.user, self.password)
         tls = None
         if self.scheme == "https":
             tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # the default context is stricter than kubectl
             tls.load_default_certs()
         headers = {"Proxy-Authorization": f"Basic {self.basic_credentials}"} if self.user else {}
-        return ProxyManager(url, proxy_headers=headers, proxy_ssl_context=tls)
+        return ProxyManager(f"{self.scheme}://{address}", proxy_headers=headers, proxy_ssl_context=tls)
 
     @classmethod
     def parse(cls, url: str) -> Proxy:

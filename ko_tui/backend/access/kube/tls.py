@@ -9,48 +9,58 @@ import base64
 import os
 import ssl
 import tempfile
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ko_tui.backend.access.kube.credentials import Identity
-from ko_tui.backend.access.kube.kubeconfig import ContextConfig, KubeconfigError
-from ko_tui.backend.access.source import UnauthorizedError
+from ko_tui.backend.access.kube.identity import Identity
+from ko_tui.backend.access.kube.kubeconfig import ContextConfig
+from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError
+from ko_tui.backend.access.source import LoginError
 from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
 # Validity (RFC 5280, 4.1.2.5) in DER: two UTCTimes, of which the second is the expiry.
 _VALIDITY = regex(rb"\x30\x1e\x17\x0d\d{12}Z\x17\x0d(\d{12})Z")
+_CERTIFICATE = regex(rb"-----BEGIN CERTIFICATE-----([\w+/=\s]+)-----END CERTIFICATE-----")
+
+
+def trusting_context(authority: bytes, setting: str) -> ssl.SSLContext:
+    """Return a client context that trusts the certificates in a PEM text, or else those of the system.
+
+    As in Go, any of them may end a chain, other text is skipped, and a common name does not count as a host name.
+    Raises KubeconfigError, which names the ``setting``, if the text has no valid certificate.
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.hostname_checks_common_name = False
+    if not authority:
+        context.load_default_certs()
+        return context
+    for body in _CERTIFICATE.findall(authority):
+        with suppress(ssl.SSLError, ValueError):
+            context.load_verify_locations(cadata=base64.b64decode(body))
+    if not context.cert_store_stats()["x509"]:
+        raise KubeconfigError(tr("{setting} has no valid certificate in PEM format.", setting=setting))
+    return context
 
 
 def tls_context(config: ContextConfig, identity: Identity) -> ssl.SSLContext:
     """Return a client context with the cluster's certificate authority and the identity's certificate.
 
-    Raises KubeconfigError for an unusable authority, and UnauthorizedError for an unusable certificate or key.
+    Raises KubeconfigError for an unusable authority, and LoginError for an unusable certificate or key.
     """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.minimum_version = ssl.TLSVersion.TLSv1_2
-    if config.insecure:
+    context = trusting_context(config.cluster.authority(), "certificate-authority")
+    if config.cluster.insecure_skip_tls_verify:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
-    elif authority := config.cluster.content("certificate-authority"):
-        try:
-            context.load_verify_locations(cadata=authority.decode("ascii"))
-        except (ssl.SSLError, ValueError) as error:
-            raise KubeconfigError(
-                tr(
-                    "The certificate authority of cluster {cluster_name!r} cannot be used: {error}.",
-                    cluster_name=config.cluster_name,
-                    error=reason_of(error),
-                )
-            ) from None
-    else:
-        context.load_default_certs()
     if identity.certificate:
         try:
             _load_certificate(context, identity)
         except (ssl.SSLError, OSError, ValueError) as error:
-            raise UnauthorizedError(
+            raise LoginError(
                 tr(
                     "The client certificate of user {user_name!r} cannot be used: {error}.",
                     user_name=config.user_name,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from urllib.parse import SplitResult, quote, urlsplit
 
-from ko_tui.backend.access.kube.kubeconfig import KubeconfigError
+from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError
 from ko_tui.backend.access.source import Resource
 from ko_tui.i18n import tr
 

@@ -17,7 +17,7 @@ from ko_tui.backend.access.kube.api_client import ApiClient
 from ko_tui.backend.access.kube.api_errors import JSON_ERRORS, GoneError, parse_status, status_error
 from ko_tui.backend.access.kube.cancel import Abort
 from ko_tui.backend.access.kube.decoding import bookmark_version, decode, object_decoder
-from ko_tui.backend.access.kube.http import NETWORK_ERRORS, BadResponseError, Exchange, body_chunks
+from ko_tui.backend.access.kube.http import NETWORK_ERRORS, BadResponseError, Exchange
 from ko_tui.backend.access.kube.urls import collection_path, selector_query
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
@@ -121,7 +121,7 @@ class ResourceWatch:
             if self._is_lost:
                 self._is_lost = False
                 yield WatchEvent("BACK", None)
-            for line in _lines(body_chunks(response)):
+            for line in _lines(exchange.chunks()):
                 event = parse_event(line, decoder, action)
                 self._version = event.resource_version or self._version
                 yield event
@@ -150,6 +150,8 @@ class ResourceWatch:
         path = collection_path(self._resource, self._selection.get("namespace"))
         timeout = self._backoff.read_timeout
         exchange = self._client.open("GET", path, query, read_timeout=min(OPEN_SECONDS, timeout), abort=abort)
+        if exchange.response.status < 300:
+            exchange.set_deadline(int(query["timeoutSeconds"]) + timeout)
         with suppress(OSError):  # an abort has closed it, which the first read reports
             exchange.sock.settimeout(timeout)
         return exchange

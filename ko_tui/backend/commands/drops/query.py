@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Annotated, ClassVar
 
@@ -23,11 +22,11 @@ from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.clock import now, to_record
+from ko_tui.util.durations import parse_duration
 from ko_tui.util.escaping import utc_time
 
+_DAY = 86400
 _MIN_INTERVAL = 1.0
-_DAY = 86400.0
-_SECONDS_PER_UNIT = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 
 class DropsResult(Result, frozen=True):
@@ -97,12 +96,12 @@ class Drops(Query[DropsResult | Result], frozen=True):
         if self.packets:
             yield Live("drops --packets")
             yield Write(tr("drops --packets changes the OVN configuration"), confirms=True)
-        elif self.duration and parse_duration(self.duration):
+        elif self.duration and parse_duration(self.duration, "--for"):
             yield Live("drops --for")
 
     def validate(self, options: SessionOptions) -> None:
         if self.packets:
-            if self.duration and parse_duration(self.duration) > MAX_SECONDS:
+            if self.duration and parse_duration(self.duration, "--for") > MAX_SECONDS:
                 raise UsageError(tr("--packets lasts an hour at most."), tr("Use --for 1h or less."))
         elif self.watch and self.duration:
             raise UsageError(
@@ -122,7 +121,7 @@ class Drops(Query[DropsResult | Result], frozen=True):
         with frontend.interruptible(tr("stopping")):
             report = self._read(cluster, self.previous, cancel)
             if self.duration:
-                cancel.wait(report.taken_at + parse_duration(self.duration) - now())
+                cancel.wait(report.taken_at + parse_duration(self.duration, "--for") - now())
                 # Also after Ctrl-C, which only ends the wait.
                 report = read_drop_counters(cluster, report, only=self.node, same_nodes=True)
             elif self.watch:
@@ -154,7 +153,7 @@ class Drops(Query[DropsResult | Result], frozen=True):
         plan = plan_sampling(cluster, self.node)
         frontend.confirm(plan.effect, target=plan.target)
         endpoints = cluster.inventory().endpoints
-        seconds = int(parse_duration(self.duration)) if self.duration else MAX_SECONDS
+        seconds = int(parse_duration(self.duration, "--for")) if self.duration else MAX_SECONDS
         listed = 0
 
         def show(packets: Iterable[DroppedPacket]) -> None:
@@ -179,17 +178,6 @@ class Drops(Query[DropsResult | Result], frozen=True):
                 *(unread(node, reason, about=node) for node, reason in summary.failed.items()),
             ],
         )
-
-
-def parse_duration(text: str) -> float:
-    """Return ``30s``, ``5m`` or ``1h`` in seconds. Raises UsageError, also for 0 and for more than a day."""
-    parts = re.fullmatch(r"(\d+(?:\.\d+)?)([smh]?)", text)
-    if parts is None or not float(parts[1]):
-        raise UsageError(tr("Invalid time: {text!r}.", text=text), tr("Use --for 30s or --for 5m."))
-    seconds = float(parts[1]) * _SECONDS_PER_UNIT[parts[2]]
-    if seconds > _DAY:
-        raise UsageError(tr("{text} is too long.", text=text), tr("Use --for 24h or less."))
-    return seconds
 
 
 def _drop_findings(count: int) -> list[Finding]:

@@ -70,10 +70,11 @@ def collect_health(
     elif cluster.live:  # the comparison needs the copy, so rows need no queries
         cluster.prefetch_database("nb", cancel=cancel)
     budget = _central_budget(cluster, schedule, scope)
-    try:
-        outcome = run_check(_checked, cluster, health, scope, schedule, budget, is_repeated=is_repeated)
-    except KoError as error:
-        outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), error.what))
+    with cluster.requiring_login():
+        try:
+            outcome = run_check(_checked, cluster, health, scope, schedule, budget, is_repeated=is_repeated)
+        except KoError as error:
+            outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), error.what))
     if isinstance(outcome, Crash):
         outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), outcome.title), crashes=[outcome])
     health = _with_findings(cluster, outcome)

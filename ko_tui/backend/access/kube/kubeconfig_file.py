@@ -1,0 +1,147 @@
+"""Read one kubeconfig file, and save new tokens in it."""
+
+from __future__ import annotations
+
+import base64
+import errno
+import os
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from ko_tui.backend.access.kube.kubeconfig_fields import Base64, ConfigFile, KubeconfigError
+from ko_tui.errors import reason_of
+from ko_tui.i18n import tr
+from ko_tui.util.files import write_file
+from ko_tui.util.go_yaml import GoLoader, dump_for_go
+from ko_tui.util.yaml_reader import YAMLError, read_yaml
+
+LOCK_WAIT_S = 3.0
+_LISTS_OF_ENTRIES = ("clusters", "users", "contexts", "extensions", "env")
+
+
+def read_config(path: Path) -> ConfigFile | None:
+    """Return a file, or None if it does not exist. Raises KubeconfigError, also for a field of the wrong type."""
+    try:
+        return _decode(_read_document(path), path)
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        raise KubeconfigError(
+            tr("{path} cannot be read: {reason}.", path=path, reason=reason_of(error)),
+            tr("Run ko-tui as a user who can read it, or specify another file with --kubeconfig."),
+        ) from None
+
+
+def decode_base64(text: object) -> Base64:
+    """Return the bytes of a base64 text, which may have line breaks. Raises ValueError."""
+    if not isinstance(text, str):
+        raise ValueError(tr("expected a base64 string"))
+    return Base64(base64.b64decode(text.replace("\n", "").replace("\r", ""), validate=True))
+
+
+def _read_document(path: Path) -> Any:
+    try:
+        document = next(iter(read_yaml(path.read_bytes(), path, GoLoader)), None)
+    except YAMLError as error:
+        # Report only the line: the message of a YAML error quotes the file, which contains secrets.
+        mark = getattr(error, "problem_mark", None)
+        position = tr(" (line {line})", line=mark.line + 1) if mark is not None else ""
+        raise KubeconfigError(
+            tr("{path} is not valid YAML{position}.", path=path, position=position)
+        ) from None
+    return {} if document is None else document
+
+
+def _decode(document: Any, path: Path) -> ConfigFile:
+    try:
+        return msgspec.convert(
+            _without_nulls(document), ConfigFile, dec_hook=lambda _, text: decode_base64(text)
+        )
+    except msgspec.ValidationError as error:
+        reason = str(error).replace("`", "").replace(" - at $.", " at ").replace(" | null", "")
+        raise KubeconfigError(
+            tr("{path} is not a valid kubeconfig: {reason}.", path=path, reason=reason),
+            tr("Correct the file, and check it with kubectl config view."),
+        ) from None
+
+
+def _without_nulls(value: Any, key: str = "") -> Any:
+    """Return a value as Go decodes it: null is the default of any field or item, and all keys are strings."""
+    if key == "extension":
+        return value
+    if isinstance(value, dict):
+        return {str(name): _without_nulls(item, name) for name, item in value.items() if item is not None}
+    if isinstance(value, list):
+        default: object = {} if key in _LISTS_OF_ENTRIES else ""
+        return [default if item is None else _without_nulls(item) for item in value]
+    return value
+
+
+@contextmanager
+def editing_provider(path: Path, user: str) -> Iterator[dict[str, str]]:
+    """Yield the current settings of a user's auth provider under kubectl's lock, and then save them.
+
+    Raises KubeconfigError. If the file cannot be written, that happens before the block.
+    """
+    try:
+        if not (path.is_file() and os.access(path, os.W_OK)):
+            raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
+        with _locked(path):
+            document = _read_document(path)
+            settings = _provider_settings(document, path, user)
+            _replace(path, path.read_bytes())  # proves that there is space
+            yield settings
+            _replace(path, dump_for_go(document).encode())
+    except OSError as error:
+        raise KubeconfigError(
+            tr("New tokens cannot be saved in {path}: {reason}.", path=path, reason=reason_of(error)),
+            tr("Make the file and its directory writable, or log in again."),
+        ) from None
+
+
+def _provider_settings(document: Mapping[str, Any], path: Path, user: str) -> dict[str, str]:
+    for index, entry in enumerate(_decode(document, path).users):
+        if entry.name == user and entry.user.auth_provider and entry.user.auth_provider.config:
+            settings: dict[str, str] = document["users"][index]["user"]["auth-provider"]["config"]
+            return settings
+    raise KubeconfigError(tr("User {user!r} no longer has an auth-provider in {path}.", user=user, path=path))
+
+
+def _replace(path: Path, content: bytes) -> None:
+    try:
+        write_file(path, content, mode=0o600)
+    except OSError as error:
+        if error.errno != errno.EBUSY:
+            raise
+        path.write_bytes(content)  # a file that is mounted into a container cannot be replaced
+
+
+@contextmanager
+def _locked(path: Path) -> Iterator[None]:
+    """Hold the lock that kubectl uses: the file ``PATH.lock``, which exists only meanwhile."""
+    lock = Path(f"{path}.lock")
+    deadline = time.monotonic() + LOCK_WAIT_S
+    while not _create(lock):
+        if time.monotonic() > deadline:
+            raise KubeconfigError(
+                tr("{path} is locked, so new tokens cannot be saved.", path=path),
+                tr("If no kubectl or ko-tui is running, remove {lock}.", lock=lock),
+            )
+        time.sleep(0.05)
+    try:
+        yield
+    finally:
+        lock.unlink(missing_ok=True)
+
+
+def _create(lock: Path) -> bool:
+    try:
+        lock.touch(mode=0, exist_ok=False)
+    except FileExistsError:
+        return False
+    return True

@@ -1,0 +1,61 @@
+"""What a front end needs for a login before the backend is loaded: the kubeconfig files, and who has the terminal."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import ClassVar
+
+
+class LoginTerminal:
+    """How credential plugins get the terminal. ``lend`` calls a function while the front end stays off the terminal.
+
+    With ``has_screen``, it is lent only to a plugin that prompts. ``retries`` counts the user's requests to try again.
+    """
+
+    current: ClassVar[LoginTerminal | None] = None
+    """None where no user can log in: on the dashboard, in the MCP server, and during completion."""
+
+    def __init__(self, lend: Callable[[Callable[[], None]], None], *, has_screen: bool = False) -> None:
+        self.lend = lend
+        self.has_screen = has_screen
+        self.retries = 0
+
+
+@contextmanager
+def using_terminal(terminal: LoginTerminal | None) -> Iterator[None]:
+    """Make a terminal the current one of all threads during the block."""
+    previous = LoginTerminal.current
+    LoginTerminal.current = terminal
+    try:
+        yield
+    finally:
+        LoginTerminal.current = previous
+
+
+def retry_login() -> None:
+    """Let the next request repeat a login that has failed."""
+    if LoginTerminal.current is not None:
+        LoginTerminal.current.retries += 1
+
+
+def kubeconfig_paths(kubeconfig: str | None, environment: Mapping[str, str]) -> list[Path]:
+    """Return the file of ``--kubeconfig``, else those of ``$KUBECONFIG``, else ``~/.kube/config``."""
+    if kubeconfig:
+        return [Path(os.path.expanduser(kubeconfig))]  # noqa: PTH111  # that of Path raises for an unknown user
+    if environment.get("KUBECONFIG"):
+        names = [name for name in environment["KUBECONFIG"].split(os.pathsep) if name]
+        return [Path(name) for name in dict.fromkeys(names)]
+    home = environment.get("HOME")
+    return [(Path(home) if home else Path.home()) / ".kube" / "config"]
+
+
+def may_have_plugin(kubeconfig: str | None) -> bool:
+    """Return whether a kubeconfig file mentions the API of credential plugins. A pipe is left unread."""
+    for path in kubeconfig_paths(kubeconfig, os.environ):
+        with suppress(OSError):
+            if path.is_file() and b"client.authentication.k8s.io" in path.read_bytes():
+                return True
+    return False

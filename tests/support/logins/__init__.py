@@ -1,0 +1,1 @@
+"""Kubeconfigs, and servers that record how a client logs in with them."""
