@@ -62,7 +62,7 @@ def test_waiting_for_a_turn_does_not_use_up_the_time_of_a_node(monkeypatch: pyte
         limits.append(timeout)
         return CommandRun(tuple(argv), pod, "", "", 0, 14_000.0)
 
-    cluster: Any = SimpleNamespace(run=run)
+    cluster: Any = SimpleNamespace(run=run, options=SimpleNamespace(request_timeout=0))
     on_node = all_nodes.node_runner(cluster, "worker")
     for _ in range(3):
         on_node(PODS[0], ("status",))

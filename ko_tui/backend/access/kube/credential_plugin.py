@@ -19,6 +19,7 @@ from ko_tui.backend.access.kube.plugin_process import OUTPUT_LIMIT, STDIN, Plugi
 from ko_tui.backend.access.source import LoginError
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.i18n import tr
+from ko_tui.util.decoders import convert
 from ko_tui.util.go_yaml import GoLoader
 from ko_tui.util.login import LoginTerminal
 from ko_tui.util.regex import regex
@@ -123,7 +124,7 @@ class PluginCredentials(Credentials, eq=False):
         """Return the status of the ExecCredential that the plugin printed, as JSON or YAML."""
         try:
             document = next(iter(read_yaml(output.strip(), "", GoLoader)), None)
-            credential = msgspec.convert(document, _ExecCredential)
+            credential = convert(document, _ExecCredential)
         except msgspec.ValidationError as error:
             raise self._error(tr("printed an invalid ExecCredential: {error}.", error=error)) from None
         except (YAMLError, UsageError):

@@ -93,8 +93,8 @@ class Credentials(Struct, eq=False, kw_only=True):
 class KubeconfigCredentials(Credentials, eq=False):
     """A token, a token file, a user with a password, the OIDC provider, a client certificate, or none of these.
 
-    Files are rotated, so they are read again every minute. ``_reload`` reads the kubeconfig again once its login is no
-    longer valid, because a new login writes a new token there.
+    Files are rotated, so they are read again every minute. ``_reload`` reads the kubeconfig again once its login has
+    expired, because a new login writes a new token there.
     """
 
     _config: ContextConfig

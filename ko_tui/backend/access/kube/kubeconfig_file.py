@@ -16,6 +16,7 @@ import msgspec
 from ko_tui.backend.access.kube.kubeconfig_fields import Base64, ConfigFile, KubeconfigError
 from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
+from ko_tui.util.decoders import convert
 from ko_tui.util.files import write_file
 from ko_tui.util.go_yaml import GoLoader, dump_for_go
 from ko_tui.util.yaml_reader import YAMLError, read_yaml
@@ -59,9 +60,7 @@ def _read_document(path: Path) -> Any:
 
 def _decode(document: Any, path: Path) -> ConfigFile:
     try:
-        return msgspec.convert(
-            _without_nulls(document), ConfigFile, dec_hook=lambda _, text: decode_base64(text)
-        )
+        return convert(_without_nulls(document), ConfigFile, dec_hook=lambda _, text: decode_base64(text))
     except msgspec.ValidationError as error:
         reason = str(error).replace("`", "").replace(" - at $.", " at ").replace(" | null", "")
         raise KubeconfigError(

@@ -31,6 +31,7 @@ from ko_tui.backend.access.kube.urls import split_url
 from ko_tui.backend.access.source import LoginError
 from ko_tui.errors import register_secrets
 from ko_tui.i18n import tr
+from ko_tui.util.decoders import json_decoder
 
 T = TypeVar("T")
 
@@ -41,7 +42,7 @@ BODY_LIMIT = 1024 * 1024  # bytes
 
 
 class _Claims(msgspec.Struct):
-    exp: float = 0.0
+    exp: float | str = 0.0
 
 
 class _Discovery(msgspec.Struct):
@@ -66,10 +67,10 @@ def refresh_time(token: str | None) -> float:
         return 0.0
     try:
         _, payload, _ = token.split(".")
-        claims = msgspec.json.decode(base64.urlsafe_b64decode(payload + "=="), type=_Claims, strict=False)
+        claims = json_decoder(_Claims).decode(base64.urlsafe_b64decode(payload + "=="))
+        return float(claims.exp) - EXPIRY_MARGIN_S
     except (ValueError, *JSON_ERRORS):
         raise KubeconfigError(tr("The id-token is not a valid JWT."), tr("Log in again.")) from None
-    return claims.exp - EXPIRY_MARGIN_S
 
 
 def find_token_endpoint(settings: Mapping[str, str], abort: Abort) -> str:
@@ -172,7 +173,7 @@ def _authority(settings: Mapping[str, str]) -> bytes:
 
 def _decode(response: _Response, kind: type[T], url: str) -> T:
     try:
-        return msgspec.json.decode(response.body, type=kind)
+        return json_decoder(kind).decode(response.body)
     except JSON_ERRORS:
         raise _error(
             tr(
