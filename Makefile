@@ -27,7 +27,7 @@ RELEASE     := tests/release
 # Runs alone: beside other tests, the captures in the guest time out.
 IN_QEMU     := tests/release/test_kernel_lab.py tests/release/test_kernel_connection.py
 # The tests that depend most on the OVN release.
-BY_RELEASE  := tests/lab/ovn_tools/test_invalid_values.py tests/release/test_faults.py $(addprefix tests/lab/test_,drops.py trace_ovs.py saved_rows.py)
+BY_RELEASE  := $(addprefix tests/lab/ovn_tools/test_,invalid_values.py vlan_advice.py) tests/release/test_faults.py $(addprefix tests/lab/test_,drops.py trace_ovs.py saved_rows.py)
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 

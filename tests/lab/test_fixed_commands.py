@@ -11,6 +11,7 @@ from ko_tui.backend.access.guard.check import guard_for
 from ko_tui.backend.access.guard.tables import COMPLETE, DROPPING, FIXED, LIST_NFT_TABLES, find_fixed
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ProgramStartError
+from ko_tui.backend.commands.operations.log_archive import LINUX
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
 
@@ -46,14 +47,13 @@ NODE = (
     "dmesg -T",
     *(f"/usr/sbin/ip{six}tables-nft -S{table}" for six in ("", "6") for table in ("", " -t nat")),
     "iptables-legacy-save -c",
-    "iptables-save -c -t nat",
     "nft -j list table ip kube-ovn",
     "nft list ruleset",
     "nft list tables",
     "nft list table ip kube-ovn",
     "ip6tables-nft-save -c -t filter",
     "iptables-nft-save -c",
-    "cat /proc/net/ip_tables_names",
+    "cat /proc/net/xfrm_stat",
     "ip -4 route show",
     "ip -j route get 100.64.0.1",
     "ip -j route get 100.64.0.1 from 10.16.0.11",
@@ -71,7 +71,7 @@ NODE = (
     "tc -s filter show dev ovn0 ingress",
     "free -m",
     "top -b -n 1",
-    "sysctl -a",
+    *map(" ".join, LINUX["sysctl"]),
     "netstat -tunlp",
     "ipset list",
     "ipset save",
@@ -93,7 +93,7 @@ WRITES = ("tail", "-c", "1", "-F", "/etc/ovn/ovnsb_db.db")  # never ends; test_r
 MAY_BE_ABSENT = {
     "/usr/sbin/ip6tables-nft", "iptables-legacy-save",
     "/usr/sbin/iptables-nft", "/kube-ovn/kube-ovn-acl-sample", "gobgp",
-    "iptables-save", "ip6tables-nft-save", "iptables-nft-save",
+    "ip6tables-nft-save", "iptables-nft-save",
     "nft", "arping", "ethtool", "ipset", "ipvsadm", "ipsec", "ndisc6", "netstat",
 }  # fmt: skip
 

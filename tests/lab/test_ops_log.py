@@ -42,6 +42,9 @@ def test_all_of_every_node(running_lab: RunningLab, line: CommandLine, tmp_path:
         assert b"ovn-controller" in found[f"{name}/ovn/ovn-controller.log"]
         assert b"bridge br-int" in found[f"{name}/openvswitch/ovs-vswitchd.log"]
         assert b"inet " in found[f"{name}/linux/addr.log"]
+        settings = found[f"{name}/linux/sysctl.log"]
+        assert b"all.rp_filter = " in settings and b"ip_forward = " in settings
+        assert b"_key" not in settings and b"secret" not in settings
         # iptables-legacy 1.8.9 creates the table that it lists with -S. Every later trace would have to read it.
         assert not running_lab.cluster.node_place(name).run("iptables-legacy-save").stdout
     assert found[f"{WORKER}/kube-ovn/kube-ovn-cni.log"] == b"I0101 it\n"

@@ -22,6 +22,10 @@ class Northd:
     def flows(self) -> str:
         return self._run("sb", "lflow-list")
 
+    def bound_tag(self, port: str) -> int:
+        """Return the VLAN that the nodes use for a port; 0 is none."""
+        return int(self._run("sb", "get", "Port_Binding", port, "tag").strip("[]\n") or 0)
+
     def parse_errors(self, datapath: str) -> str:
         """Return the warnings of ovn-trace, which has the same parser of flows as ovn-controller."""
         argv = ["ovn-trace", f"--db=unix:{self.folder}/sb.sock", datapath, "ip4"]

@@ -496,8 +496,7 @@ def test_only_a_firewall_rule_that_dropped_about_as_many(packets: int, named: st
         "iptables-nft-save -c -t filter": rules,
         "iptables-nft-save -c -t raw": "",
         "iptables-nft-save -c -t mangle": "",
-        "cat /proc/net/ip_tables_names": "nat\nfilter\n",
-        "iptables-legacy-save -c -t filter": f"[{packets}:90] -A INPUT -p udp -j DROP\n[3:90] -A INPUT -j ACCEPT",
+        "iptables-legacy-save -c": f"[{packets}:90] -A INPUT -p udp -j DROP\n[3:90] -A INPUT -j ACCEPT",
     })  # fmt: skip
     drops = KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}, before={"b": {}})
     found = drops.diagnose("b", 3)

@@ -248,6 +248,10 @@ def test_the_guard_knows_what_ko_tui_runs_itself(argv: tuple[str, ...]) -> None:
         ("ip", "link", "set", "eth0", "down"),
         ("ip", "addr", "show", "x"),
         ("sysctl", "-w", "a=b"),
+        ("sysctl", "-a"),
+        ("cat", "/proc/sys/net/ipv4/tcp_fastopen_key"),
+        ("iptables-legacy-save", "-c", "-t", "nat"),
+        ("ip6tables-save", "-c", "-t", "nat"),
         ("/kube-ovn/kube-ovn-pinger",),
         ("/kube-ovn/kube-ovn-pinger", "--mode=job", "--kubeconfig=/x"),
         ("/kube-ovn/kube-ovn-pinger", "--mode=server"),
@@ -289,7 +293,7 @@ def test_no_probes_in_strict_mode() -> None:
     with pytest.raises(PolicyRefusal, match="sends packets"):
         guard_for(STRICT)(probe)
     with pytest.raises(PolicyRefusal, match="strict allowlist"):
-        guard_for(STRICT)(("sysctl", "-a"))
+        guard_for(STRICT)(("free", "-m"))
 
 
 def test_no_fixed_command_is_a_shell_or_a_wrapper_but_one() -> None:

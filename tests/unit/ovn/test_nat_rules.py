@@ -10,8 +10,10 @@ import pytest
 
 from ko_tui.backend.access.cluster.cache import TtlCache
 from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import PodRef, ProgramStartError
+from ko_tui.backend.model.state.iptables import read_iptables
 from ko_tui.backend.network.gateways.pods import read_nat_rules
 from ko_tui.ovn.linux.netfilter import translating_rule
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -109,13 +111,33 @@ def test_the_rules_of_a_gateway(shared: str) -> None:
             missing = shared == "absent"
             error = "Error: No such file or directory" if missing else ""
             return CommandRun(argv, pod, "" if missing else shared, error, exit_code=int(missing))
-        return CommandRun(argv, pod, SAVED if argv[0] == "iptables-save" else "", exit_code=0)
+        return CommandRun(argv, pod, SAVED if argv[0] == "iptables-nft-save" else "", exit_code=0)
 
     with ThreadPoolExecutor(2) as pool:
         cluster: Any = SimpleNamespace(live=True, pool=pool, run=run, cache=TtlCache())
         rules = read_nat_rules(cluster, KubeObject(Metadata(name="gateway")))
     own = len(read_rules(SAVED))
     assert len(rules) == (own + (shared == SHARED))
+
+
+@pytest.mark.parametrize(
+    ("message", "status", "is_root"),
+    [
+        ("# Warning: iptables-legacy tables present", 0, True),
+        ("Could not fetch rule set generation id: Invalid argument", 4, True),
+        ("", 0, False),
+    ],
+)
+def test_a_legacy_table_is_read_without_naming_it(message: str, status: int, is_root: bool) -> None:
+    nat = "*nat\n[0:0] -A POSTROUTING -j MASQUERADE\nCOMMIT\n"
+    pod = PodRef("kube-system", "gateway", "")
+
+    def run(*argv: str) -> CommandRun:
+        if argv == ("iptables-legacy-save", "-c"):
+            return CommandRun(argv, pod, f"*mangle\n[0:0] -A POSTROUTING -j ACCEPT\nCOMMIT\n{nat}")
+        return require_success(CommandRun(argv, pod, "", message, status))
+
+    assert read_iptables(run, 4, ("nat",), is_root=is_root) == nat
 
 
 def test_an_address_with_its_port() -> None:

@@ -6,24 +6,15 @@ import gzip
 
 import pytest
 
-from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.node_counters import has_dropped
-from ko_tui.backend.model.state.northd import vlan_settings
 from ko_tui.ovn.output.dump_flows import parse_line
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
-from tests.support.changed_model import Change, changed_model
 from tests.support.folders import FIXTURES
 
 CT_TRANSLATION = FIXTURES / "southbound" / "acl-ct-translation-26.09.db.gz"
-
-
-def on_release(release: str, *changes: Change) -> Cluster:
-    (row,) = changed_model().rows("sb", "SB_Global", ("_uuid",)).value
-    options = {"options": ["map", [["northd_internal_version", f"{release}-21.13.0-84.16"]]]}
-    return changed_model(("sb", "SB_Global", str(row["_uuid"]), options), *changes)
 
 
 @pytest.mark.parametrize(
@@ -40,23 +31,6 @@ def test_an_egress_rule_compares_the_port_of_the_service(address: str, port: int
     corrected = simulate_in_network(simulator, like_ovn_trace, begins=True)
     seen = corrected and (corrected.trace().verdict, corrected.corrections)
     assert seen == (None if arrives else (Verdict.DROPPED, ("ct_translation",)))
-
-
-@pytest.mark.parametrize(
-    ("release", "requested", "vlan", "setting"),
-    [
-        ("26.09.0", None, 100, "tag_request=100"),
-        ("25.03.0", None, 100, "tag=100"),
-        ("25.03.0", None, 0, "tag=[]"),
-        ("25.03.0", 101, 100, "tag=100 tag_request=[]"),
-    ],
-)
-def test_the_advice_for_a_vlan(release: str, requested: int | None, vlan: int, setting: str) -> None:
-    port = "localnet.vlan100"
-    cluster = on_release(
-        release, ("nb", "Logical_Switch_Port", port, {"tag_request": requested or ["set", []]})
-    )
-    assert vlan_settings(cluster, port, vlan) == setting.split()
 
 
 def test_the_egress_tables_are_where_lookups_used_to_be() -> None:

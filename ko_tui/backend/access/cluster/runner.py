@@ -15,6 +15,7 @@ from ko_tui.backend.access.cluster.gathering import Gatherer, SmallRead
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, batch_argv, fits_in_url, is_small_read
 from ko_tui.backend.access.guard.check import Guard, guard_for
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT, Mode
+from ko_tui.backend.access.ipsec_keys import exec_without_keys
 from ko_tui.backend.access.source import (
     ExecError,
     ExecOptions,
@@ -192,7 +193,7 @@ class CommandRunner:
     ) -> ExecResult | KoError:
         options.setdefault("max_output", MAX_OUTPUT)
         try:
-            return self._source.exec(pod, argv, **options)
+            return exec_without_keys(self._source, pod, argv, **options)
         except KoError as error:
             return error
 

@@ -9,6 +9,7 @@ from typing import IO, Any
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.ipsec_keys import exec_without_keys
 from ko_tui.backend.access.snapshot.archive import LOGS, PREVIOUS_LOGS, ArchiveWriter, SavedRun
 from ko_tui.backend.access.source import ExecResult, OnBytes, PodRef, Source
 
@@ -43,8 +44,13 @@ class RecordingSource:
         options.setdefault("max_output", MAX_SAVED_OUTPUT)
         stderr = io.BytesIO()
         with self._writer.spool() as stdout:
-            result = self._source.exec(
-                pod, argv, on_stdout=_tee(stdout, on_stdout), on_stderr=_tee(stderr, on_stderr), **options
+            result = exec_without_keys(
+                self._source,
+                pod,
+                argv,
+                on_stdout=_tee(stdout, on_stdout),
+                on_stderr=_tee(stderr, on_stderr),
+                **options,
             )
             result = replace(result, stderr=stderr.getvalue())
             with self._lock:

@@ -6,14 +6,12 @@ from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.unread import read_or
-from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.versions import DEFAULT, OvnVersion, nearest
 from ko_tui.util.regex import regex
 
 NORTHD_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
 OPTIONS_AGE = 60.0  # seconds
 _RELEASE = regex(r"(\d\d)\.(\d\d)\b")
-_FIRST_TO_ERASE_TAGS = (26, 9)  # 26.03.1 keeps them
 
 
 def northd_options(cluster: Cluster) -> Mapping[str, str]:
@@ -37,16 +35,3 @@ def ovn_version(cluster: Cluster, otherwise: OvnVersion = DEFAULT) -> OvnVersion
     """Return the known release that is nearest to that of ovn-northd; ``otherwise`` if that cannot be read."""
     internal = read_or("", northd_version, cluster)
     return nearest(internal) if internal else otherwise
-
-
-def vlan_settings(cluster: Cluster, port: str, vlan: int) -> list[str]:
-    """Return the arguments of ``ovn-nbctl set`` that give a localnet port a VLAN; 0 is none. Raises ClusterError.
-
-    ovn-northd copies ``tag_request`` over ``tag``, and since 26.09 erases a tag without one. Kube-OVN writes only
-    ``tag``, so a needless ``tag_request`` would undo its later changes.
-    """
-    if northd_release(cluster) >= _FIRST_TO_ERASE_TAGS:
-        return [f"tag_request={vlan}"]
-    rows = cluster.rows("nb", "Logical_Switch_Port", ("tag_request",), record=port).value
-    setting = f"tag={vlan}" if vlan else "tag=[]"
-    return [setting, "tag_request=[]"] if any(many(row["tag_request"]) for row in rows) else [setting]

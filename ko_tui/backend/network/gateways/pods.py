@@ -31,6 +31,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError, ProgramStartError
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.iptables import read_iptables
 from ko_tui.backend.model.state.routes import interface_by_routes, parse_links, route_to
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
@@ -240,23 +241,19 @@ def pod_rules(
     def read() -> list[NatRule]:
         if family == 6:
             is_left_out = not cluster.live and _NAT_LABEL in pod.labels
-            return [] if is_left_out else _iptables_rules(cluster, pod, "ip6tables", cancel)
+            return [] if is_left_out else _iptables_rules(cluster, pod, family, cancel)
         nftables = cluster.pool.submit(_nftables_rules, cluster, pod, cancel)
-        iptables = _iptables_rules(cluster, pod, "iptables", cancel)
+        iptables = _iptables_rules(cluster, pod, family, cancel)
         return [*nftables.result(), *iptables]  # the kernel evaluates nftables first
 
     return cluster.cache.get(("nat rules", pod.key, family), read, max_age=max_age).value
 
 
-def _iptables_rules(cluster: Cluster, pod: KubeObject, tool: str, cancel: Cancel | None) -> list[NatRule]:
-    """Return the rules of the legacy backend, or else of the default one: a gateway uses the first with its chains."""
-    legacy = _run(cluster, pod, cancel, f"{tool}-legacy-save", "-c", "-t", "nat")
-    if rules := read_rules(legacy.stdout):
-        return rules
-    rules = read_rules(require_success(_run(cluster, pod, cancel, f"{tool}-save", "-c", "-t", "nat")).stdout)
-    if not rules and "insmod" not in legacy.stderr:  # a kernel without the legacy module has no rules there
-        require_success(legacy)
-    return rules
+def _iptables_rules(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None) -> list[NatRule]:
+    def run(*argv: str) -> CommandRun:
+        return require_success(_run(cluster, pod, cancel, *argv))
+
+    return read_rules(read_iptables(run, family, ("nat",), is_root=_EGRESS_LABEL not in pod.labels))
 
 
 def _nftables_rules(cluster: Cluster, pod: KubeObject, cancel: Cancel | None) -> list[NatRule]:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.model.checks import check_subjects
@@ -12,12 +10,12 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import in_userspace, ovs_release
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import SWITCH_PORTS, known_bindings
-from ko_tui.backend.model.state.northd import vlan_settings
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.state.port_bindings import PortBindings
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.subnets.vlan_advice import vlan_advice
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, known_chassis, nodes_passed
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
@@ -48,8 +46,6 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
         str(port.tag),
     )
     if is_retagged and (vlan := _vlan_id(source, model)) != str(port.tag):
-        settings = vlan_settings(model.cluster, localnet, int(vlan) if vlan.isdecimal() else 0)
-        command = shlex.join(["kubectl", "ko", "nbctl", "set", SWITCH_PORTS, localnet, *settings])
         return verdict_finding(
             "other_vlan",
             Verdict.DROPPED,
@@ -59,7 +55,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
                 tag=port.tag,
                 vlan=vlan,
             ),
-            tr("Set it in OVN: {command}", command=command),
+            vlan_advice(localnet, int(vlan)) if vlan.isdecimal() else "",
         )
     if not node:
         return None

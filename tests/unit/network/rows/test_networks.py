@@ -110,18 +110,12 @@ def test_a_changed_row_names_its_owner_and_its_effect(shared: ChangedCluster, ex
     assert new_differences(shared, CHANGES[expected]) == {expected}
 
 
-@pytest.mark.parametrize(
-    ("columns", "settings"),
-    [({"tag": 7}, ["tag=100"]), ({"tag": 7, "tag_request": 7}, ["tag=100", "tag_request=[]"])],
-)
-def test_the_fix_for_a_vlan_has_an_argument_for_each_column(
-    shared: ChangedCluster, columns: dict[str, int], settings: list[str]
-) -> None:
-    shared.set(SWITCH_PORT, "localnet.under-net", **columns)
+def test_the_fix_for_a_vlan_has_an_argument_for_each_column(shared: ChangedCluster) -> None:
+    shared.set(SWITCH_PORT, "localnet.under-net", tag=7)
     drift = row_differences(shared.session)
     shared.undo()
     (fix,) = (item.fix for item in drift if item.column == "tag")
-    assert shlex.split(str(fix).partition("localnet.under-net")[2]) == settings
+    assert shlex.split(str(fix).partition("localnet.under-net")[2]) == ["tag=100", "tag_request=100"]
 
 
 def test_another_valid_mac_address_is_no_difference(shared: ChangedCluster) -> None:

@@ -15,7 +15,6 @@ from ko_tui.backend.model.nat import Translation
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
 from ko_tui.backend.model.row_subjects import ObjectRows
-from ko_tui.backend.model.state.northd import vlan_settings
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import Difference, describe_values, last_change, nbctl_command
 from ko_tui.backend.network.subnets.rows.differences import NatRows
@@ -41,6 +40,7 @@ from ko_tui.backend.network.subnets.rows.keys import (
     compared_values,
     find_rows,
 )
+from ko_tui.backend.network.subnets.vlan_advice import vlan_advice
 from ko_tui.backend.network.writers.egress_gateways import EGRESS_GATEWAY_ID
 from ko_tui.backend.network.writers.load_balancers import BALANCER
 from ko_tui.backend.network.writers.reconciliation import STAND_IN_PREFIX
@@ -247,12 +247,11 @@ class _RowOwner:
             or column == "options:route_table"
         ):
             return ""
-        record = key.name if key.table in (SWITCH_PORT, ROUTER_PORT, ROUTER, BALANCER) else row["_uuid"]
         if column == "tag":
-            settings = vlan_settings(self._model.cluster, key.name, int(expected or 0))
-        else:
-            settings = [f'{column}="{expected}"' if ":" in expected else f"{column}={expected or '[]'}"]
-        return tr("Set it in OVN: {command}", command=nbctl_command("set", key.table, record, *settings))
+            return vlan_advice(key.name, int(expected or 0))
+        record = key.name if key.table in (SWITCH_PORT, ROUTER_PORT, ROUTER, BALANCER) else row["_uuid"]
+        setting = f'{column}="{expected}"' if ":" in expected else f"{column}={expected or '[]'}"
+        return tr("Set it in OVN: {command}", command=nbctl_command("set", key.table, record, setting))
 
     def _networks_behind(self, key: NetworkRowKey, wanted: Row) -> list[str]:
         """Return the networks to which a switch or a port connects the router."""
