@@ -91,6 +91,7 @@ lint: $(STAMP)
 	@$(BIN)/lint-imports
 	@$(BIN)/python -m lint.limits
 	@$(BIN)/python -m lint.shared_helpers
+	@$(BIN)/python -m lint.advice
 	@$(BIN)/python -m lint.translations
 
 ## make format: format the code, and drop the exceptions to the limits that are no longer needed

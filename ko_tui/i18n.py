@@ -12,6 +12,7 @@ from functools import cache, lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, get_args
 
+from ko_tui.interruptions import INTERRUPTIONS, PREFIX
 from ko_tui.util.templates import fill
 
 if TYPE_CHECKING:
@@ -180,10 +181,12 @@ def current_language() -> str:
 
 
 def translate(template: str, language: str, context: str = "") -> str:
-    """Return a template in a language, with the same placeholders; unchanged if it has no translation."""
-    if language == ENGLISH or not template:
-        return template
-    return _look_up(template, language, context)
+    """Return a template in a language, or else in English. Only the placeholders of ``INTERRUPTIONS`` are filled."""
+    text = template if language == ENGLISH or not template else _look_up(template, language, context)
+    if PREFIX in text:
+        for placeholder, interruption in INTERRUPTIONS.items():
+            text = text.replace(placeholder, translate(interruption, language))
+    return text
 
 
 @lru_cache(maxsize=4096)

@@ -12,6 +12,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ko_tui import catalog
+from ko_tui.i18n import ENGLISH, translate
+from ko_tui.interruptions import INTERRUPTIONS
 from ko_tui.util.templates import placeholders
 from lint.measures import read_modules
 
@@ -44,6 +46,8 @@ def extract(package: Path) -> Extraction:
     for path in (package / "texts").rglob("*.toml"):
         file = path.relative_to(package / "texts").with_suffix("").as_posix()
         extraction.messages.update(Message(text, key) for key, text in catalog.texts_by_key(file).items())
+    templates = "".join(message.template for message in extraction.messages)
+    extraction.messages.update(Message(text) for name, text in INTERRUPTIONS.items() if name in templates)
     return extraction
 
 
@@ -94,7 +98,8 @@ def _mistakes(call: ast.Call) -> Iterator[str]:
     if given and None not in given and ast.unparse(call.func) in ("tr", "plural"):
         given |= {"count"} if ast.unparse(call.func) == "plural" else set()
         for text in _literals_of(call):
-            yield from (f"No value for {{{name}}}." for name in sorted(placeholders(text) - given))
+            missing = placeholders(translate(text, ENGLISH)) - given
+            yield from (f"No value for {{{name}}}." for name in sorted(missing))
     match call:
         case ast.Call(func=ast.Name(id="text_for"), args=[ast.Constant(value=str(key)), *_]):
             if not catalog.has_text(key) and not catalog.has_text(f"{key}.many"):

@@ -18,6 +18,7 @@ from babel.messages.mofile import write_mo
 from babel.messages.pofile import read_po, write_po
 
 from ko_tui.i18n import DOMAIN, ENGLISH, LANGUAGES, LOCALE_DIRECTORY
+from ko_tui.interruptions import PREFIX
 from ko_tui.util.templates import placeholders
 from lint.messages import Message, extract
 
@@ -75,6 +76,8 @@ def mistakes(catalog: Catalog) -> Iterator[str]:
             yield f"no translation: {entry.id!r}"
         elif "{" in entry.id and not placeholders(str(entry.string)) <= placeholders(str(entry.id)):
             yield f"unknown placeholder in the translation of {entry.id!r}"
+        elif entry.id.count(PREFIX) != entry.string.count(PREFIX):
+            yield f"what the step interrupts is missing from the translation of {entry.id!r}"
 
 
 def check(language: str, messages: set[Message], *, update: bool) -> Iterator[str]:

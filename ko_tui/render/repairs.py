@@ -174,7 +174,10 @@ def _edit_lines(edit: Edit) -> Iterator[Line]:
         yield from text_lines(_owner_warning(edit), tone="warn")
     if edit.nbctl_args:
         yield from text_lines(
-            tr("No Kubernetes object owns it. To remove it: {command}", command=edit.command)
+            tr(
+                "No Kubernetes object owns it. To remove it ({interrupts_traffic}): {command}",
+                command=edit.command,
+            )
         )
         return
     yield from _diff_lines(*edit.texts())

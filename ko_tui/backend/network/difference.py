@@ -59,8 +59,8 @@ class Difference(Problem, frozen=True, kw_only=True):
     evidence = "{seen}"
     effect = "{outcome}"
     advice = N_(
-        "Restart kube-ovn-controller, which writes it: kubectl rollout restart -n {namespace} deployment "
-        "kube-ovn-controller"
+        "Restart kube-ovn-controller, which writes it ({interrupts_controller}): kubectl rollout restart -n "
+        "{namespace} deployment kube-ovn-controller"
     )
 
     def __hash__(self) -> int:

@@ -197,7 +197,11 @@ def _started_step(pod: Pod) -> Finding:
         return passed_step("pod.started", tr("Pod IP"), pod.ip, **facts)
     title = tr("The kubelet on {node} reports no address for the pod", **facts)
     effect = tr("Its containers do not start.")
-    advice = tr("If the error of kube-ovn-cni persists, recreate the pod.")
+    advice = tr(
+        "Its events show the error: kubectl describe pod -n {namespace} {name}",
+        namespace=pod.namespace,
+        name=pod.name,
+    )
     return Finding(Severity.CRITICAL, "pod.started", title, "", effect, advice, facts=facts)
 
 
@@ -223,7 +227,9 @@ def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
             "pod.missing_node",
             tr("Node {node} does not exist", node=nic.node),
             tr("the pod specifies it in spec.nodeName"),
-            next_step=tr("Recreate the pod on an existing node. To list the nodes: kubectl get nodes"),
+            next_step=tr(
+                "Recreate the pod on an existing node ({interrupts_pod}). To list the nodes: kubectl get nodes"
+            ),
             facts={"node": nic.node},
         )
     if node.is_ready or pod.ip:  # a pod that runs keeps its network without the kubelet
@@ -264,9 +270,7 @@ def _written_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
 def _unwritten_step(facts: dict[str, str]) -> Finding:
     title = tr("kube-ovn-controller has not written {name}", **facts)
     effect = tr("kube-ovn-cni is waiting for it.")
-    advice = N_(
-        "If its log shows no reason, restart it: kubectl rollout restart -n {namespace} deployment kube-ovn-controller"
-    )
+    advice = N_("Read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=200")
     return Finding(Severity.CRITICAL, "pod.written", title, "", effect, tr(advice, **facts), facts=facts)
 
 
@@ -307,7 +311,7 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
 def _failed_step(model: Model, nic: Endpoint, problem: Problem) -> Finding:
     finding = pod_finding(problem, model.namespace)
     if type(problem) is Unplugged:  # all steps before this one are done
-        finding = replace(finding, next_step=tr("Recreate the pod."))
+        finding = replace(finding, next_step=tr("Recreate the pod ({interrupts_pod})."))
     if isinstance(problem, Unplugged) and not problem.error and (time := _release_time(model.cluster, nic)):
         return replace(finding, evidence=tr("ovn-controller released the port at {time}", time=time))
     return finding

@@ -122,7 +122,7 @@ def _cni_configuration(listing: CommandRun, node: str) -> Finding:
     if not others:
         return result(Severity.OK, evidence=tr("only Kube-OVN's"), facts=facts)
     advice = tr(
-        "The kubelet uses the first file in alphabetical order. Remove files left over from other CNIs."
+        "The kubelet uses the first file in alphabetical order. Check whether the other CNIs are still in use."
     )
     return result(
         Severity.INFO,

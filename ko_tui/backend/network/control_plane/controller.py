@@ -67,8 +67,8 @@ class StaleLease(Problem, frozen=True):
     evidence = N_("held by {holder}")
     effect = N_("New pods get no address, and changes to Services and policies have no effect.")
     advice = N_(
-        "See its log for its connection to the northbound database, and restart it: kubectl rollout "
-        "restart -n {namespace} deployment {name}"
+        "Look for errors of the API server or of NB in its log: kubectl logs -n {namespace} -l app={name} "
+        "--tail=200"
     )
     name: str
     holder: str

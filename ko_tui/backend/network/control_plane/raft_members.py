@@ -122,13 +122,16 @@ class BadStorage(RaftProblem, frozen=True):
 
 class ReplaceableStorage(BadStorage, frozen=True):
     advice = N_(
-        "Back up from another member. Remove this one with ko-tui --allow-write {database} kick {nick}, "
-        "then delete its database file and its pod."
+        "Back up from another member. Remove this one with ko-tui --allow-write {database} kick {nick}. Then "
+        "move its .db and .hdr files out of /etc/ovn, and delete its pod ({interrupts_central})."
     )
 
 
 class NoIntactStorage(BadStorage, frozen=True):
-    advice = N_("With an 'inconsistent data' error: ko-tui --allow-write nb restore.")
+    advice = N_(
+        "With an 'inconsistent data' error, rebuild the databases ({interrupts_cluster}): ko-tui --allow-write nb "
+        "restore"
+    )
 
 
 @RaftCluster.check
@@ -161,13 +164,13 @@ def _advice_for_server(
 ) -> str:
     if not silent:
         return tr(
-            "If it is lost, remove it: ko-tui --allow-write {database} kick {nick}",
+            "If its node or file is lost for good, remove it ({interrupts_member}): ko-tui --allow-write "
+            "{database} kick {nick}",
             database=raft.database,
             nick=server.nick,
         )
     return silent[0].unreached or tr(
-        "kubectl logs -n {namespace} {pod} may show why. If it does not recover, delete that pod: it "
-        "rejoins with its own file.",
+        "Its log may show why: kubectl logs -n {namespace} {pod}",
         namespace=central_namespace(model),
         pod=silent[0].pod,
     )

@@ -24,15 +24,16 @@ _JOINING_ADVICE = {
     ),
     "no_leader": N_("Only a leader can add it. Restore the quorum of the members first."),
     "no_member": N_(
-        "None of the addresses that it is trying is a member. Correct NODE_IPS of ovn-central, then restart the pod."
+        "None of the addresses that it is trying is a member. Correct NODE_IPS of ovn-central, then restart the"
+        " pod ({interrupts_central})."
     ),
     "unreachable": N_(
         "It is connected to none of them. Check TCP 6643 and 6644 from {node}, and that all use the same TLS setting."
     ),
     "other_cluster": N_(
         "That ID comes from an old file. On {node}, move the .hdr and .db files of these databases out of "
-        "ovn-central's /etc/ovn, then delete the pod. Keep the files until you have checked the members' "
-        "data."
+        "ovn-central's /etc/ovn, then delete the pod ({interrupts_central}). Keep the files until you have "
+        "checked the members' data."
     ),
 }
 
@@ -64,7 +65,10 @@ class NotListed(RaftProblem, frozen=True):
     title = N_("A removed server of {name} is still running")
     evidence = N_("{pod} is {nick}, which {leader} does not list")
     effect = N_("It serves stale data until it is stopped, and does not count towards quorum.")
-    advice = N_("Remove its database file in {pod}, so that it joins as a new member.")
+    advice = N_(
+        "Move this database's .db and .hdr files out of /etc/ovn in {pod}, and delete the pod "
+        "({interrupts_central}). It then joins as a new member."
+    )
     pod: str
     nick: str
     leader: str
@@ -75,7 +79,10 @@ class Removed(RaftProblem, frozen=True):
     title = N_("A server of {name} was removed, and its pod runs without a database")
     evidence = N_("{pod} on {node}")
     effect = N_("It serves no clients and does not count towards quorum.")
-    advice = N_("Remove its database file in {pod} and delete the pod, so that it joins as a new member.")
+    advice = N_(
+        "Move this database's .db and .hdr files out of /etc/ovn in {pod}, and delete the pod "
+        "({interrupts_central}). It then joins as a new member."
+    )
     pod: str
     node: str
 
@@ -86,7 +93,7 @@ class ExtraMember(Problem, frozen=True):
     evidence = "{others}"
     effect = N_("It counts towards quorum, but ovn-central does not start on an address outside NODE_IPS.")
     advice = N_(
-        "Add the address to NODE_IPS of ovn-central. If its node is gone, find the server to kick: ko-tui "
+        "Add the address to NODE_IPS of ovn-central. If its node is gone, see the state of that server: ko-tui "
         "{database} status"
     )
     database: DatabaseName

@@ -63,7 +63,7 @@ class NoServer(Outage, frozen=True):
 class ServersEnded(NoServer, frozen=True):
     advice = N_(
         "kubectl logs -n {namespace} {pod}{before} may show why. If the files cannot be repaired, ko-tui "
-        "--allow-write nb restore rebuilds both databases."
+        "--allow-write nb restore rebuilds both databases ({interrupts_cluster})."
     )
 
 
@@ -105,8 +105,8 @@ class NoQuorum(NoLeader, frozen=True):
 
 class QuorumEnded(NoQuorum, frozen=True):
     advice = N_(
-        "{look} If they cannot be recovered: ko-tui --allow-write nb restore rebuilds both clusters from "
-        "the most recent member or from a backup."
+        "{look} If they cannot be recovered: ko-tui --allow-write nb restore rebuilds both clusters from the "
+        "most recent member or from a backup ({interrupts_cluster})."
     )
 
 
@@ -116,7 +116,10 @@ class TwoClusters(RaftProblem, frozen=True):
     title = N_("{name} is split into {clusters} clusters")
     evidence = "{members}"
     effect = N_("Members return different data, depending on which one a client connects to.")
-    advice = N_("Decide which cluster is right, back it up, and make the other members rejoin it.")
+    advice = N_(
+        "Copy /etc/ovn of every member. Then find out which cluster has the latest changes: ko-tui --snapshot FILE "
+        "changes"
+    )
     clusters: int
     members: str
 

@@ -68,8 +68,8 @@ class BfdFromOtherNetwork(BfdDown, frozen=True):
         "of {port} in lexical order, and {name} is in another one."
     )
     advice = N_(
-        "Make the next hop accept BFD from that address, or give its network a router port of its own. Then create "
-        "the session again."
+        "Make the next hop accept BFD from that address, or give its network a router port of its own. Then "
+        "create the session again ({interrupts_traffic})."
     )
 
 
@@ -81,7 +81,7 @@ class BfdUnused(BfdProblem, frozen=True):
     evidence = N_("{port} to {name}: admin_down")
     effect = N_("The next hop is not monitored.")
     advice = N_(
-        "Reference the session in a route's bfd column, or delete it. To list the sessions: kubectl ko nbctl list BFD"
+        "Reference the session in a route's bfd column. To list the sessions: kubectl ko nbctl list BFD"
     )
 
 

@@ -87,7 +87,7 @@ class RulesNotApplied(Problem, frozen=True):
     evidence = "{seen}"
     effect = N_("External connections through them fail.")
     advice = N_(
-        "Recreate the pod, so that kube-ovn-controller applies them again. This ends its other connections: {command}"
+        "Recreate the pod, so that kube-ovn-controller applies them again ({interrupts_gateway}): {command}"
     )
     missing: tuple[tuple[str, str], ...]  # kinds and names
     seen: str

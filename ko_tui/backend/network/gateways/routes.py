@@ -71,7 +71,7 @@ class DeadRoute(Problem, frozen=True):
 
 class DeadTransitRoute(DeadRoute, frozen=True):
     advice = N_(
-        "Check that ovn-ic is running. If the interconnection was removed, delete its routes. To list them: kubectl "
+        "Check that ovn-ic is running, and that the interconnection still exists. To list its routes: kubectl "
         "ko nbctl lr-route-list {name}"
     )
 
@@ -111,8 +111,8 @@ class OwnHop(Problem, frozen=True):
 
 class OwnHopOfPod(OwnHop, frozen=True):
     advice = N_(
-        "Set external-gw-addr in ConfigMap ovn-external-gw-config, or the pod's annotation north_gateway, to the "
-        "physical gateway. Then recreate the pod."
+        "Set external-gw-addr in ConfigMap ovn-external-gw-config, or the pod's annotation north_gateway, to "
+        "the physical gateway. Then recreate the pod ({interrupts_pod})."
     )
 
 
@@ -137,8 +137,8 @@ class EmptyRouter(Problem, frozen=True):
     evidence = N_("{policies} policies, {routes} routes")
     effect = N_("Pods cannot reach nodes or external addresses.")
     advice = N_(
-        "Restart kube-ovn-controller, which writes them: kubectl rollout restart -n {namespace} deployment "
-        "kube-ovn-controller"
+        "kube-ovn-controller writes them. Read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller "
+        "--tail=200"
     )
     policies: int
     routes: int

@@ -51,8 +51,8 @@ class GatewayGone(Difference, frozen=True):
     title = N_("A gateway node of Vpc {name} is gone")
     many = N_("Gateway nodes of {count} Vpcs are gone")
     advice = N_(
-        "Replace the chassis with that of a node: kubectl ko nbctl lrp-del-gateway-chassis {row} {actual} "
-        "-- lrp-set-gateway-chassis {row} CHASSIS"
+        "Replace the chassis with that of a node. The gateway may then move there ({interrupts_gateway}): "
+        "kubectl ko nbctl lrp-del-gateway-chassis {row} {actual} -- lrp-set-gateway-chassis {row} CHASSIS"
     )
     effects: ClassVar[Mapping[str, str]] = {
         "": N_("No traffic passes this port."),
@@ -72,8 +72,8 @@ class RemoteGatewayGone(Difference, frozen=True):
     many = N_("{count} Vpcs have routes to an interconnection gateway that is gone")
     effect = N_("Packets that take these routes to the other cluster are dropped.")
     advice = N_(
-        "Check that ovn-ic is running in both clusters. If the other cluster was removed, delete its "
-        "routes. To list them: kubectl ko nbctl lr-route-list {name}"
+        "Check that the other cluster still exists, and that ovn-ic is running in both. To list the routes: "
+        "kubectl ko nbctl lr-route-list {name}"
     )
     is_central = False
 
@@ -108,7 +108,7 @@ def check_nat_gateway(model: Model, _: Subject, gateway: VpcNatGateway) -> Itera
 
 def _recreate_advice(pod: Pod) -> str:
     command = shlex.join(["kubectl", "delete", "pod", "-n", pod.namespace, pod.name])
-    return tr("Recreate its pod: {command}", command=command)
+    return tr("Recreate its pod ({interrupts_gateway}): {command}", command=command)
 
 
 def _lost_address(gateway: TypedObject, address: str, seen: str, pods: list[Pod], fix: str) -> Difference:

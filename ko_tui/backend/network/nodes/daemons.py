@@ -32,8 +32,8 @@ from ko_tui.ovn.verdict import Verdict
 MAX_NB_CFG_LAG = 2
 STUCK_SECONDS = 60.0  # the time that a node may take to apply a configuration that others have
 _READ_LOG = N_(
-    "kubectl logs -n {namespace} {pod} may show why. If it does not recover, delete that pod: its "
-    "DaemonSet restarts Open vSwitch and ovn-controller."
+    "kubectl logs -n {namespace} {pod} may show why. Also check its CPU and memory limits, and "
+    "/var/log/openvswitch on {node}."
 )
 
 
@@ -102,7 +102,7 @@ class NoFlows(Problem, frozen=True):
     many = N_("br-int on {count} nodes has no flows")
     brief = N_("its node has no flows")
     effect = N_("All pod traffic there is dropped.")
-    advice = N_("Restart ovn-controller there; check whether ovs-vswitchd was restarted.")
+    advice = N_("Read the log of ovn-controller on {node}: /var/log/ovn/ovn-controller.log")
 
 
 class Disconnected(Problem, frozen=True):
@@ -156,7 +156,7 @@ class Stuck(Problem, frozen=True):
     evidence = N_("connected, but no change applied for {minutes:.0f} min (nb_cfg lag {lag})")
     effect = Disconnected.effect
     advice = N_(
-        "Replace its pod, which briefly interrupts traffic there: kubectl delete pod -n {namespace} {pod}"
+        "Look for a version mismatch or long poll intervals in its log: kubectl logs -n {namespace} {pod}"
     )
     lag: int
     minutes: int

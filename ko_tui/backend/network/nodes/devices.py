@@ -27,8 +27,8 @@ class NoJoinAddress(Problem, frozen=True):
     evidence = N_("no device that is up has {addresses}")
     effect = N_("Pods cannot reach the node or leave the cluster through it.")
     advice = N_(
-        "kube-ovn-cni sets up ovn0 when it starts. Restart its pod: kubectl delete pods -n {namespace} -l "
-        "app=kube-ovn-cni --field-selector spec.nodeName={node}"
+        "kube-ovn-cni sets up ovn0 when it starts. Restart its pod ({interrupts_cni}): kubectl delete pods -n "
+        "{namespace} -l app=kube-ovn-cni --field-selector spec.nodeName={node}"
     )
     port: str
     addresses: tuple[str, ...]
@@ -52,8 +52,8 @@ class NoBridgeMapping(Problem, frozen=True):
     evidence = N_("ovn-bridge-mappings lacks {networks}")
     effect = N_("Underlay pods and gateways there have no external network.")
     advice = N_(
-        "Restart kube-ovn-cni there, which sets it: kubectl delete pods -n {namespace} -l app=kube-ovn-cni "
-        "--field-selector spec.nodeName={node}"
+        "kube-ovn-cni sets it for each ProviderNetwork. Check excludeNodes and the conditions of {node}: "
+        "kubectl describe provider-networks"
     )
     networks: tuple[str, ...]
     rules: Sequence[Translation] = ()

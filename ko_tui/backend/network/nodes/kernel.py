@@ -73,10 +73,7 @@ class NoNatRules(Problem, frozen=True):
     many = N_("{count} nodes lack the NAT rules of kube-ovn-cni")
     evidence = N_("iptables chain {chain} is empty or unused")
     effect = N_("natOutgoing does not work there.")
-    advice = N_(
-        "Restart its pod, which writes them: kubectl delete pods -n {namespace} -l app=kube-ovn-cni "
-        "--field-selector spec.nodeName={node}"
-    )
+    advice = N_("kube-ovn-cni writes them every 3 s. Look for iptables errors in its log on {node}.")
     chain: str
 
 
@@ -86,8 +83,8 @@ class NoProxyRules(NoNatRules, frozen=True):
     many = N_("{count} nodes lack NAT rules of kube-proxy")
     effect = N_("NodePorts do not work there.")
     advice = N_(
-        "Restart its pod, which writes them: kubectl delete pods -n kube-system -l k8s-app=kube-proxy "
-        "--field-selector spec.nodeName={node}"
+        "Look for iptables errors in the log of kube-proxy on {node}, and for a firewall service that flushes "
+        "its rules."
     )
 
 

@@ -55,9 +55,7 @@ class StrayChassis(Problem, frozen=True):
     many = title
     evidence = "{name}"
     effect = N_("Other nodes keep tunnels to them, and ports may be bound to nodes that no longer exist.")
-    advice = N_(
-        "List them with ko-tui sbctl show. Remove stale ones with ko-tui --allow-write sbctl chassis-del NAME"
-    )
+    advice = N_("Check whether their hosts still run ovn-controller. To list them: ko-tui sbctl show")
 
 
 class RepeatedChassis(StrayChassis, frozen=True):

@@ -72,8 +72,8 @@ class WrongTunnelAddress(TunnelProblem, frozen=True):
     brief = N_("its node has a wrong tunnel address")
     evidence = N_("ovn-encap-ip is {seen}")
     advice = N_(
-        "kube-ovn-cni sets it when it starts. Restart its pod: kubectl delete pods -n {namespace} -l "
-        "app=kube-ovn-cni --field-selector spec.nodeName={node}"
+        "kube-ovn-cni sets it when it starts. Restart its pod ({interrupts_cni}): kubectl delete pods -n "
+        "{namespace} -l app=kube-ovn-cni --field-selector spec.nodeName={node}"
     )
     addresses: tuple[str, ...]
     seen: str
@@ -105,7 +105,8 @@ class DeviceMissing(DeviceDown, frozen=True):
     title = N_("Tunnel device {device} is missing on {node}")
     many = N_("Tunnel device {device} is missing on {count} nodes")
     advice = N_(
-        "Open vSwitch creates it when it starts. Replace its pod: kubectl delete pod -n {namespace} {pod}"
+        "Open vSwitch creates it when it starts. Replace its pod ({interrupts_ovs}): kubectl delete pod -n "
+        "{namespace} {pod}"
     )
 
 

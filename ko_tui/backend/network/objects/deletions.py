@@ -33,8 +33,8 @@ _ADVICE = {
     "": SEE_CONTROLLER_LOG,
     "foreign": N_("Kube-OVN has released it. Check the controller that owns this finalizer."),
     "used": N_(
-        "The deletion finishes once it is no longer in use. Move or delete those objects, and leave the finalizer in "
-        "place."
+        "The deletion finishes once it is no longer in use. Check whether those objects are still needed, and "
+        "leave the finalizer in place."
     ),
     "counter": Miscounted.advice,
 }

@@ -22,7 +22,9 @@ _ADVICE = {
     ("Namespace", "Subnet"): N_(
         "Create Subnet {refers_to}, or remove the annotation, which kube-ovn-controller then writes again: {command}"
     ),
-    ("Pod", "Subnet"): N_("Create Subnet {refers_to}, or recreate the pod without this annotation."),
+    ("Pod", "Subnet"): N_(
+        "Create Subnet {refers_to}, or recreate the pod without this annotation ({interrupts_pod})."
+    ),
     ("Pod", "NetworkAttachmentDefinition"): N_(
         "Create NetworkAttachmentDefinition {refers_to}, or remove it from the pod's template."
     ),

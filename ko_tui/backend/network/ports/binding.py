@@ -55,9 +55,7 @@ class Unplugged(Unbound, frozen=True):
 
 class NeverPlugged(Unplugged, frozen=True):
     effect = N_("kube-ovn-cni has not connected the pod.")
-    advice = N_(
-        "kube-ovn-cni retries every few seconds. If its error persists, delete the kube-ovn-cni pod on {node}."
-    )
+    advice = N_("The kubelet retries every few seconds. Read the error in the log of kube-ovn-cni on {node}.")
 
 
 class NodeUnbound(Unbound, frozen=True):
@@ -134,7 +132,8 @@ class Misplaced(PortProblem, frozen=True):
     evidence = N_("runs on {node}, claimed by {other}")
     effect = N_("Connections fail whenever that node has the port.")
     advice = N_(
-        "Remove the stale interface. To find it: kubectl ko vsctl {other} find Interface external_ids:iface-id={port}"
+        "Remove the stale interface ({interrupts_traffic}). To find it: kubectl ko vsctl {other} find Interface"
+        " external_ids:iface-id={port}"
     )
     other: str
 
@@ -148,8 +147,8 @@ class OnlyElsewhere(Misplaced, frozen=True):
     title = N_("{name} runs on {node}, but only {other} has an interface for its port")
     effect = PortProblem.effect
     advice = N_(
-        "Remove the stale interface, and recreate the pod. To find it: kubectl ko vsctl {other} find "
-        "Interface external_ids:iface-id={port}"
+        "Remove the stale interface, and recreate the pod ({interrupts_pod}). To find it: kubectl ko vsctl "
+        "{other} find Interface external_ids:iface-id={port}"
     )
 
 

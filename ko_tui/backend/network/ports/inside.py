@@ -27,7 +27,10 @@ class InsidePod(PortProblem, frozen=True):
 
     subject: Nic
 
-    advice = N_("A process in the pod or on its node changed it. Recreate the pod.")
+    advice = N_(
+        "A process in the pod or on its node changed it. If that is not intended, recreate the pod "
+        "({interrupts_pod})."
+    )
 
     def facts(self) -> dict[str, object]:
         return super().facts() | {"is_inside_pod": True}

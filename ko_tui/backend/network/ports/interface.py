@@ -23,7 +23,7 @@ class InterfaceDown(PortProblem, frozen=True):
     many = N_("The interfaces of {count} pods are down")
     brief = N_("its interface is down")
     evidence = N_("{interface} on {node}")
-    advice = N_("On {node}: ip link set {interface} up. If it stays down, recreate the pod.")
+    advice = N_("On {node}: ip link set {interface} up. If it stays down, check its peer inside the pod.")
     interface: str
 
     def explains(self, other: Problem) -> bool:
@@ -39,7 +39,9 @@ class InterfaceLost(PortProblem, frozen=True):
     many = N_("{count} pods have no working interface on their nodes")
     brief = N_("no interface on the node")
     evidence = "{error}"
-    advice = N_("Check ovn-controller on {node}, which has not released the port. Then recreate the pod.")
+    advice = N_(
+        "Check ovn-controller on {node}, which has not released the port. Then recreate the pod ({interrupts_pod})."
+    )
     error: str
 
 
@@ -54,7 +56,7 @@ class NotUp(PortProblem, frozen=True):
     brief = N_("its flows are not installed")
     evidence = "up=false"
     effect = N_("Packets of the port may be dropped.")
-    advice = N_("If this persists, restart ovn-controller: delete the ovs-ovn pod on {node}.")
+    advice = N_("Read the log of ovn-controller on {node}: /var/log/ovn/ovn-controller.log")
 
 
 @Nic.check

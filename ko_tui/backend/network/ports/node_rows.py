@@ -47,8 +47,8 @@ class AlteredJoinPort(JoinPort, frozen=True):
 
 class MovedJoinPort(JoinPort, frozen=True):
     advice = N_(
-        "Delete the port, and restart kube-ovn-controller: {delete} && kubectl rollout restart -n "
-        "{namespace} deployment kube-ovn-controller"
+        "Delete the port, and restart kube-ovn-controller ({interrupts_port}; {interrupts_controller}): "
+        "{delete} && kubectl rollout restart -n {namespace} deployment kube-ovn-controller"
     )
 
 

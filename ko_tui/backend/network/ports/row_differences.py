@@ -48,7 +48,7 @@ class NoPort(PortDifference, frozen=True):
     many = N_("{count} pods have no logical port in OVN")
     effect = N_("It has no network.")
     effect_of_many = N_("They have no network.")
-    advice = N_("kube-ovn-controller recreates a missing port within 20 s. If it does not, recreate the pod.")
+    advice = N_("kube-ovn-controller recreates a missing port within 20 s. If it does not, read its log.")
 
 
 class WrongAddresses(PortDifference, frozen=True):
@@ -68,7 +68,7 @@ class EditedAnnotation(PortDifference, frozen=True):
     title = N_("{kind} {name} does not have the address in its annotation")
     many = N_("{count} pods do not have the address in their annotation")
     effect = N_("The pod keeps its address, but policies and routes may use the one in the annotation.")
-    advice = N_("Undo the edit of the annotation ip_address, or recreate the pod.")
+    advice = N_("Undo the edit of the annotation ip_address.")
     is_central = False
 
 
@@ -94,7 +94,7 @@ class WrongSwitch(PortDifference, frozen=True):
     many = N_("The ports of {count} pods are on the wrong switch")
     effect = N_("It has no network.")
     effect_of_many = N_("They have no network.")
-    advice = N_("Delete the port; kube-ovn-controller recreates it within 20 s: {delete}")
+    advice = N_("Delete the port; kube-ovn-controller recreates it within 20 s ({interrupts_port}): {delete}")
 
 
 class WrongPortType(PortDifference, frozen=True):
@@ -102,7 +102,7 @@ class WrongPortType(PortDifference, frozen=True):
     title = N_("The port of {kind} {name} is not a regular port")
     many = N_("The ports of {count} pods are not regular ports")
     effect = N_("Its node does not bind it to the interface.")
-    advice = N_("Delete the port; kube-ovn-controller recreates it within 20 s: {delete}")
+    advice = N_("Delete the port; kube-ovn-controller recreates it within 20 s ({interrupts_port}): {delete}")
 
 
 class NoDhcpOptions(PortDifference, frozen=True):

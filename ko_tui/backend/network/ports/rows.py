@@ -36,7 +36,10 @@ class Missing(PortProblem, frozen=True):
 class NotInNorthbound(Missing, frozen=True):
     evidence = "{port}"
     effect = N_("It has no network.")
-    advice = N_("Recreate the pod, or check the kube-ovn-controller log.")
+    advice = N_(
+        "kube-ovn-controller creates the port. Read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller"
+        " --tail=200"
+    )
 
 
 class NotHandled(NotInNorthbound, frozen=True):
@@ -92,10 +95,7 @@ class SharedAddress(PortProblem, frozen=True):
     brief = N_("another port has its address")
     evidence = "{owners}"
     effect = N_("Connections fail at random.")
-    advice = N_(
-        "Recreate the pod that does not own the address. To find the owner: kubectl get ips.kubeovn.io | "
-        "grep -w {address}"
-    )
+    advice = N_("Find out which of them owns the address: kubectl get ips.kubeovn.io | grep -w {address}")
     address: str
     owners: tuple[str, ...]
 

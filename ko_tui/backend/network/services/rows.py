@@ -109,8 +109,8 @@ class OldVip(Difference, frozen=True):
     many = N_("OVN balances addresses and ports that no Service has")
     effect = N_("Connections to it still go to its old backends.")
     advice = N_(
-        "Restart kube-ovn-controller, which removes it: kubectl rollout restart -n {namespace} deployment "
-        "kube-ovn-controller"
+        "Restart kube-ovn-controller, which removes it ({interrupts_controller}): kubectl rollout restart -n "
+        "{namespace} deployment kube-ovn-controller"
     )
 
 

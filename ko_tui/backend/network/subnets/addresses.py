@@ -62,7 +62,9 @@ class OutsideSubnet(AddressProblem, frozen=True):
     title = N_("{owner} has an address outside Subnet {subnet}")
     many = N_("{count} addresses are outside their subnet")
     effect = N_("The subnet's router does not reach this address.")
-    advice = N_("Recreate {owner} so that it gets a new address, or restore cidrBlock of Subnet {subnet}.")
+    advice = N_(
+        "Restore cidrBlock of Subnet {subnet}, or recreate {owner} with a new address ({interrupts_traffic})."
+    )
 
 
 class GatewayAddress(AddressProblem, frozen=True):
@@ -70,7 +72,7 @@ class GatewayAddress(AddressProblem, frozen=True):
     title = N_("{owner} has the gateway address of Subnet {subnet}")
     many = N_("{count} addresses conflict with a gateway")
     effect = N_("It cannot reach other subnets, and does not get the packets for this address.")
-    advice = N_("Recreate {owner} with another address.")
+    advice = N_("Recreate {owner} with another address ({interrupts_traffic}).")
 
 
 class ExcludedAddress(AddressProblem, frozen=True):
@@ -79,7 +81,7 @@ class ExcludedAddress(AddressProblem, frozen=True):
     title = N_("{owner} has an address that Subnet {subnet} now excludes")
     many = N_("{count} pod addresses are now excluded from their subnet")
     effect = N_("It conflicts with whatever the address is reserved for.")
-    advice = N_("Recreate {owner} so that it gets a new address.")
+    advice = N_("Check whether another host uses this address, and why excludeIps of Subnet {subnet} has it.")
 
 
 class ExcludedInUnderlay(ExcludedAddress, frozen=True):
@@ -93,7 +95,7 @@ class DuplicateAddress(AddressProblem, frozen=True):
     many = N_("{count} addresses are assigned twice")
     evidence = "{seen}"
     effect = N_("If both use it, connections fail at random.")
-    advice = N_("Recreate one of the two with another address.")
+    advice = N_("Recreate one of the two with another address ({interrupts_traffic}).")
 
     @property
     def label(self) -> str:

@@ -51,7 +51,7 @@ class SubnetFull(ObjectProblem, frozen=True):
     evidence = N_("{used} {family} addresses in use")
     effect = N_("New pods there get no address.")
     advice = N_(
-        "Release unused addresses, or add a subnet. List them: kubectl get ips.kubeovn.io -l "
+        "Add a subnet, or look for unused addresses. List them: kubectl get ips.kubeovn.io -l "
         "ovn.kubernetes.io/subnet={name}"
     )
     family: str
@@ -67,8 +67,8 @@ class Miscounted(ObjectProblem, frozen=True):
     evidence = N_("{counted} in its status, {actual} in IP objects, Vips and EIPs")
     effect = N_("A count that is too high can make the subnet seem full, and blocks its deletion.")
     advice = N_(
-        "Restart kube-ovn-controller, which recounts them: kubectl rollout restart -n {namespace} deployment "
-        "kube-ovn-controller"
+        "Restart kube-ovn-controller, which recounts them ({interrupts_controller}): kubectl rollout restart -n"
+        " {namespace} deployment kube-ovn-controller"
     )
     counted: int
     actual: int
@@ -85,8 +85,8 @@ class LeakedAddresses(ObjectProblem, frozen=True):
         "No pod can get these addresses. They can leak when a pod's second NIC fails and the controller retries."
     )
     advice = N_(
-        "Fix the pods that are waiting for an address. Then restart kube-ovn-controller, which frees them: kubectl "
-        "rollout restart -n {namespace} deployment kube-ovn-controller"
+        "Fix the pods that are waiting for an address. Then restart kube-ovn-controller, which frees them "
+        "({interrupts_controller}): kubectl rollout restart -n {namespace} deployment kube-ovn-controller"
     )
     leaked: int
     seen: str

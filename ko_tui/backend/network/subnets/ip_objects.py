@@ -32,7 +32,7 @@ class OrphanedIp(ObjectProblem, frozen=True):
     many = N_("{count} IP objects belong to pods that no longer exist")
     evidence = "{address} ({pod})"
     effect = N_("No other pod can get this address.")
-    advice = N_("Release the address: {command}")
+    advice = N_("Release the address ({interrupts_address}): {command}")
     subnet: str
     address: str
     pod: str
@@ -45,7 +45,7 @@ class UnrecordedAddress(ObjectProblem, frozen=True):
     many = N_("No IP objects have the addresses of {count} pods")
     evidence = "{seen}"
     effect = N_("The pod may have lost its port, and another pod can get the same address.")
-    advice = N_("Recreate pod {name}.")
+    advice = N_("Check whether it still has its port: ko-tui why {name}")
     subnet: str
     address: str
     seen: str

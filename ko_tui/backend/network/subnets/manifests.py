@@ -28,7 +28,9 @@ class OtherSubnet(ObjectProblem, frozen=True):
     many = N_("{count} NICs are not in the subnet that their manifest specifies")
     evidence = "{provider}.kubernetes.io/logical_switch={subnet}"
     effect = N_("This NIC has the addresses, routes and rules of another network.")
-    advice = N_("Check that the provider of Subnet {wanted} is {provider}, then recreate the pod.")
+    advice = N_(
+        "Check that the provider of Subnet {wanted} is {provider}, then recreate the pod ({interrupts_pod})."
+    )
     subnet: str
     wanted: str
     provider: str

@@ -186,8 +186,8 @@ def _advice(trace: DatapathTrace) -> str:
     last = trace.passes[-1]
     if foreign := next(filter(is_foreign, reversed(last.lookups)), None):
         return tr(
-            "If that flow was added by hand, remove it. List its table: kubectl ko ofctl {node} dump-flows {bridge} "
-            "table={table}",
+            "If that flow was added by hand, remove it ({interrupts_traffic}). List its table: kubectl ko ofctl"
+            " {node} dump-flows {bridge} table={table}",
             node=last.node,
             bridge=foreign.bridge,
             table=foreign.rule.table,

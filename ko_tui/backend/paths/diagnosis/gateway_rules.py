@@ -74,7 +74,10 @@ def missing_rule_advice(requested_by: tuple[str, str] | None) -> str:
         return tr("Add an IptablesFIPRule or IptablesDnatRule.")
     kind, name = requested_by
     return tr(
-        "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.", kind=kind, name=name
+        "{kind} {name} covers it, but the gateway lacks its rule. Read its status, and the kube-ovn-controller "
+        "log.",
+        kind=kind,
+        name=name,
     )
 
 
@@ -88,7 +91,10 @@ def _forwarding_off(gateway: GatewayPass) -> Finding:
     if is_ipv6 and gateway.kind == NAT_GATEWAY:
         advice = tr("A VpcNatGateway translates IPv4 only. Use a VpcEgressGateway for IPv6.")
     else:
-        advice = tr("Recreate the pod {gateway}: it enables forwarding at startup.", gateway=gateway.name)
+        advice = tr(
+            "Find out what turned it off. The events of {gateway} show whether its setup failed.",
+            gateway=gateway.name,
+        )
     return _dropped("gateway_not_forwarding", gateway, title, advice)
 
 
@@ -116,7 +122,10 @@ def _no_address(gateway: GatewayPass) -> Finding:
 
 def missing_address_advice(pod: str) -> str:
     """Return what to do about an EIP that the pod of its gateway lacks."""
-    return tr("Check that its IptablesEIP is ready. If it is, recreate the pod {gateway}.", gateway=pod)
+    return tr(
+        "Check that its IptablesEIP is ready, and look for {gateway} in the kube-ovn-controller log.",
+        gateway=pod,
+    )
 
 
 def _reply_lost(gateway: GatewayPass) -> Finding | None:

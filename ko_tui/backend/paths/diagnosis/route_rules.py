@@ -246,8 +246,8 @@ def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
                 node=source.node,
             ),
             tr(
-                "kube-ovn-controller creates this policy: restart it, or check its log. List them: kubectl ko "
-                "nbctl lr-policy-list {router}",
+                "kube-ovn-controller creates this policy: check its log. List them: kubectl ko nbctl "
+                "lr-policy-list {router}",
                 router=router,
             ),
         )
@@ -309,8 +309,8 @@ def _why_not_in_group(trace: TracedPacket, model: Model, router: str, group: str
             node=source.node,
         ),
         tr(
-            "Restart kube-ovn-controller, which writes the port group: kubectl rollout restart -n {namespace}"
-            " deployment kube-ovn-controller",
+            "kube-ovn-controller writes the port group. Read its log: kubectl logs -n {namespace} -l "
+            "app=kube-ovn-controller --tail=200",
             namespace=model.namespace,
         ),
     )

@@ -266,7 +266,7 @@ def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: s
                 switch=pod.switch,
                 current=current,
             ),
-            tr("Recreate the pod: it gets the gateway when it starts."),
+            tr("Recreate the pod ({interrupts_pod}): it gets the gateway when it starts."),
         )
 
 

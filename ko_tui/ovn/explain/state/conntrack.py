@@ -44,8 +44,8 @@ def _older_than_nat_rule(connections: Sequence[ConntrackEntry]) -> Iterator[str]
         if is_unanswered and not connection.source_nat and _hosts(connection) in translated:
             yield tr(
                 "{connection} is not translated and gets no reply: it began before the NAT rule and keeps its "
-                "old entry. Start it again, or delete the entry: conntrack -D -s {source} -d "
-                "{destination} --reply-dst {source}",
+                "old entry. Start it again, or delete the entry ({interrupts_connections}): conntrack -D -s "
+                "{source} -d {destination} --reply-dst {source}",
                 connection=_describe_connection(connection),
                 source=connection.original.source,
                 destination=connection.original.destination,

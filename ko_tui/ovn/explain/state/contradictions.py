@@ -33,8 +33,8 @@ def _wrong_ovn0_mac(devices: str, northbound: str) -> Iterator[str]:
         for mac, address in re.findall(r'"([\da-f:]{17}) ([\d.]+)', northbound.lower()):
             if f"inet {address}/" in device.details and mac not in device.details:
                 yield tr(
-                    "OVN sends packets for {address} to MAC {mac}, but ovn0 has a different one: the node "
-                    "drops them. Restart kube-ovn-cni on that node.",
+                    "OVN sends packets for {address} to MAC {mac}, but ovn0 has a different one: the node drops"
+                    " them. Restart kube-ovn-cni on that node ({interrupts_cni}).",
                     address=address,
                     mac=mac,
                 )

@@ -72,8 +72,8 @@ def _membership_problems(status: RaftStatus) -> Iterator[str]:
     addresses = ((server.address, _nick(server, status)) for server in status.servers)
     for address, nicks in shared_keys(addresses).items():
         yield tr(
-            "Members {nicks} share one address, {address}: only one of them exists. The others are stale "
-            "and still count towards quorum; remove them (cluster/kick).",
+            "Members {nicks} share one address, {address}: only one of them exists. The others are stale and "
+            "still count towards quorum. To see which: ko-tui status",
             nicks=nicks,
             address=address,
         )

@@ -190,8 +190,9 @@ def result_text(journal: RestoreJournal) -> str:
         if journal.given:
             lines.append(
                 tr(
-                    "Objects created since that backup are missing. To write them again: kubectl rollout "
-                    "restart deployment kube-ovn-controller -n {namespace}",
+                    "Objects created since that backup are missing. To write them again "
+                    "({interrupts_controller}): kubectl rollout restart deployment kube-ovn-controller -n "
+                    "{namespace}",
                     namespace=journal.namespace,
                 )
             )

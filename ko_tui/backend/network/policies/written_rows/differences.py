@@ -21,10 +21,10 @@ _ADVICE = {
         "{owner_namespace} networkpolicy {owner_name} --overwrite ovn.kubernetes.io/resync=$(date +%s)"
     ),
     "SecurityGroup": N_(
-        "Reset the group's status and restart kube-ovn-controller, which then rewrites it: kubectl patch "
-        "security-groups {owner_name} --subresource=status --type=merge -p 'status: "
-        "{{ingressLastSyncSuccess: false, egressLastSyncSuccess: false}}' && kubectl rollout restart -n "
-        "{namespace} deployment kube-ovn-controller"
+        "Reset the group's status and restart kube-ovn-controller, which then rewrites it "
+        "({interrupts_controller}): kubectl patch security-groups {owner_name} --subresource=status "
+        "--type=merge -p 'status: {{ingressLastSyncSuccess: false, egressLastSyncSuccess: false}}' && kubectl "
+        "rollout restart -n {namespace} deployment kube-ovn-controller"
     ),
 }
 

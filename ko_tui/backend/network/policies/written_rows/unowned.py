@@ -32,13 +32,13 @@ class DeletedPolicy(Difference, frozen=True):
     effect = N_("Its rules still block or allow their connections.")
     effect_of_many = N_("Their rules still block or allow connections.")
     advice = N_(
-        "Restart kube-ovn-controller, which removes the port groups of deleted policies: kubectl rollout "
-        "restart -n {namespace} deployment kube-ovn-controller"
+        "Restart kube-ovn-controller, which removes the port groups of deleted policies "
+        "({interrupts_controller}): kubectl rollout restart -n {namespace} deployment kube-ovn-controller"
     )
 
 
 class KeptPolicy(DeletedPolicy, frozen=True):
-    advice = N_("Remove the port group. For the first: {command}")
+    advice = N_("Remove the port group ({interrupts_traffic}). For the first: {command}")
 
 
 class DeletedPolicyRows(Difference, frozen=True):

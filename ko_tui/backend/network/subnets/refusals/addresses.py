@@ -68,7 +68,8 @@ class AddressKept(AddressTaken, frozen=True):
 
 class AddressLeftOver(AddressTaken, frozen=True):
     advice = N_(
-        "That pod no longer exists. Choose another address, or release this one: kubectl delete ips.kubeovn.io {ip}"
+        "That pod no longer exists. Choose another address, or release this one ({interrupts_address}): kubectl"
+        " delete ips.kubeovn.io {ip}"
     )
 
 

@@ -97,7 +97,9 @@ class RefusedAsFull(Refused, frozen=True):
 class RefusedJoin(Refused, frozen=True):
     title = N_("The pod uses the subnet that is reserved for nodes")
     evidence = "{error}"
-    advice = N_("Specify another subnet in the pod's logical_switch annotation, then recreate the pod.")
+    advice = N_(
+        "Specify another subnet in the pod's logical_switch annotation, then recreate the pod ({interrupts_pod})."
+    )
     errors = ("NodeSwitch subnet",)
 
 
@@ -113,7 +115,7 @@ class NotFound(Refusal, frozen=True):
 
 class CreatedLate(NotFound, frozen=True):
     title = N_("{kind} {name} did not exist when kube-ovn-controller last tried")
-    advice = N_("It exists now. Wait for the next attempt, or recreate the pod.")
+    advice = N_("It exists now. Wait for the next attempt.")
 
 
 @PendingPod.check_kinds(Pod)

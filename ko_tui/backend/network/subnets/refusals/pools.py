@@ -50,7 +50,7 @@ class ForeignPool(Refusal, frozen=True):
     effect = N_("An address from this pool does not work in the pod's subnet.")
     advice = N_(
         "Recreate the pod with a pool of {subnet} in its ip_pool annotation, or with {holder} in its "
-        "logical_switch annotation."
+        "logical_switch annotation ({interrupts_pod})."
     )
     key = FullPool.key
     evidence = "{pods}"

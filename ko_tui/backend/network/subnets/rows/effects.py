@@ -173,8 +173,9 @@ def _nat_rule_advice(model: Model, rule: OvnNatRule) -> str:
     """Return the advice for a NAT rule. The deletion of an OvnSnatRule never ends while its row is missing (1.16)."""
     patch = ["--subresource=status", "--type=merge", "-p", "status: {ready: false}"]
     return tr(
-        "Mark the rule as not ready, and restart kube-ovn-controller, which then writes it: {command} && "
-        "kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
+        "Mark the rule as not ready, and restart kube-ovn-controller, which then writes it "
+        "({interrupts_controller}): {command} && kubectl rollout restart -n {namespace} deployment "
+        "kube-ovn-controller",
         command=shlex.join(["kubectl", "patch", f"{rule.resource.plural}.kubeovn.io", rule.name, *patch]),
         namespace=model.cluster.namespace,
     )
@@ -185,13 +186,16 @@ def _external_port_advice(model: Model, vpc: Vpc) -> str:
         return tr("It needs a gateway node: kubectl label node NODE {label}=true", label=GATEWAY_LABEL)
     if model.flags.enable_eip_snat and vpc.name == model.flags.cluster_router:
         return tr(
-            "Check ConfigMap ovn-external-gw-config. Then restart kube-ovn-controller, which writes the port from "
-            "it: kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
+            "Check ConfigMap ovn-external-gw-config. Then restart kube-ovn-controller, which writes the port "
+            "from it ({interrupts_controller}): kubectl rollout restart -n {namespace} deployment "
+            "kube-ovn-controller",
             namespace=model.cluster.namespace,
         )
     if vpc.status.enable_external:
         return tr(
-            "Set enableExternal to false, and then to true again: kubectl edit vpc {name}", name=vpc.name
+            "Set enableExternal to false, and then to true again ({interrupts_gateway}): kubectl edit vpc "
+            "{name}",
+            name=vpc.name,
         )
     return ""
 
@@ -204,8 +208,9 @@ def _router_port_advice(model: Model, subnet: TypedObject) -> str:
         "--if-exists", "lsp-del", f"{switch}-{router}", "--", "--if-exists", "lrp-del", f"{router}-{switch}"
     )
     return tr(
-        "Remove the other end of the link, and restart kube-ovn-controller, which writes both: {command} && "
-        "kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
+        "Remove the other end of the link, and restart kube-ovn-controller, which writes both "
+        "({interrupts_controller}): {command} && kubectl rollout restart -n {namespace} deployment "
+        "kube-ovn-controller",
         command=command,
         namespace=model.cluster.namespace,
     )
@@ -223,7 +228,7 @@ def resync_advice(resource: str, namespace: str, *selection: str) -> str:
 
 def restart_advice(model: Model) -> str:
     return tr(
-        "Restart kube-ovn-controller, which writes it: kubectl rollout restart -n {namespace} deployment "
-        "kube-ovn-controller",
+        "Restart kube-ovn-controller, which writes it ({interrupts_controller}): kubectl rollout restart -n "
+        "{namespace} deployment kube-ovn-controller",
         namespace=model.cluster.namespace,
     )

@@ -196,7 +196,7 @@ class _RowOwner:
             internal=row["logical_ip"],
             external=row["external_ip"],
         )
-        fix = tr("Only one of the two rules can apply. Change or remove the other.")
+        fix = tr("Only one of the two rules can apply. Change the other.")
         difference = self._difference(key, seen)
         return replace(difference, type="different", uuid=row["_uuid"], fix=fix)
 

@@ -58,7 +58,7 @@ class OldRow(Difference, frozen=True):
     title = N_("OVN still has rows that {kind} {name} no longer needs")
     many = N_("OVN still has rows that {count} objects no longer need")
     effect = N_("They still decide where the matching packets go.")
-    advice = N_("If they are not wanted, remove them. For the first: {command}")
+    advice = N_("If a row is not wanted, remove it ({interrupts_traffic}). For the first: {command}")
 
 
 class OrphanRow(Difference, frozen=True):
@@ -66,7 +66,7 @@ class OrphanRow(Difference, frozen=True):
     title = N_("OVN still has rows of {kind} {name}, which does not exist")
     many = N_("OVN still has rows of {count} objects that do not exist")
     effect = N_("They still decide where the matching packets go.")
-    advice = N_("If they are not wanted, remove them. For the first: {command}")
+    advice = N_("If a row is not wanted, remove it ({interrupts_traffic}). For the first: {command}")
 
 
 class UnusedOrphan(OrphanRow, frozen=True):
@@ -76,7 +76,7 @@ class UnusedOrphan(OrphanRow, frozen=True):
 
 class OrphanInUse(OrphanRow, frozen=True):
     effect = N_("Ports are still connected to them. Removing the rows would disconnect those ports.")
-    advice = N_("Create {kind} {name} again, or first delete what still uses it.")
+    advice = N_("Create {kind} {name} again, or see what still uses it: kubectl ko nbctl show {name}")
 
 
 class FormerRouter(Difference, frozen=True, kw_only=True):
@@ -84,7 +84,9 @@ class FormerRouter(Difference, frozen=True, kw_only=True):
     title = N_("Subnet {name} is still attached to router {router}, but its spec.vpc is {vpc}")
     many = N_("{count} Subnets are still attached to the router of another Vpc")
     effect = N_("Packets that its pods send to the old router do not reach the new VPC.")
-    advice = N_("Set spec.vpc back to {router}, or remove the old link and recreate the pods: {command}")
+    advice = N_(
+        "Set spec.vpc back to {router}, or remove the old link and recreate each pod ({interrupts_pod}): {command}"
+    )
     is_central = False
 
     router: str
