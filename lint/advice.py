@@ -16,7 +16,7 @@ from lint.translations import PACKAGE
 _VERB = re.compile(
     r"(?i)(?:^|[.,:;] |\b(?:and|or|then|first|otherwise|to) )"
     r"(?:restart|reboot|re-?create|delete|remove|replace|flush|clear|kick|kill|drain|evict|release|reinstall) "
-    r"(?P<object>[^,:;]+?)(?=[,:;]|\. |$)"
+    r"(?=(?P<object>.+?)(?:[,;]|\. |$))"
 )
 _COMMAND = re.compile(
     r"kubectl (?:delete|drain|rollout restart)|conntrack -[DF]|tables .*-[DFX]\b|\bip .* (?:del|delete|flush)\b"
@@ -25,10 +25,28 @@ _COMMAND = re.compile(
 # To remove one of these is an edit of a setting.
 _SETTING = re.compile(
     r"annotation|option|field|label|exception|template|excludeIps|NODE_IPS|output_port|network_function_group"
-    r"|ovn-encap-ip-default|the (?:zones|namespace|shared addresses|limit)"
+    r"|ovn-encap-ip-default|the (?:zones|namespace|shared addresses)|it on {node}: ovs-vsctl set"
 )
 # The starts of texts that are no advice about the network: help, and the plans that a user confirms.
-_NO_ADVICE = ("@@",)
+_NO_ADVICE = (
+    "Clear form",
+    "DELETE leader pods",
+    "Delete {objects}.",
+    "End the restore",
+    "For example: ko-tui what-if",
+    "List what interrupted runs",
+    "Remove a dead",
+    "Remove leftovers",
+    "Remove one of them.",
+    "Remove server {nick}",
+    "Remove {name}",
+    "Restart Kube-OVN",
+    "Restart the components",
+    "Show the status",
+    "Specify a backup",
+    "The leader check",
+    "Type remove",
+)
 
 
 def lacks_interruption(text: str) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -36,8 +37,12 @@ def test_allow_write_runs_only_what_is_marked() -> None:
 
 def test_only_the_runner_and_sources_call_exec() -> None:
     root = Path(ko_tui.__file__).parent
-    callers = {file.name for file in root.rglob("*.py") if b".exec(" in file.read_bytes()}
-    assert callers == {"runner.py", "remote_central.py", "recording.py"}
+    callers = {
+        file.name
+        for file in root.rglob("*.py")
+        if re.search(rb"\.exec\(|exec_without_keys", file.read_bytes())
+    }
+    assert callers == {"runner.py", "remote_central.py", "recording.py", "ipsec_keys.py"}
 
 
 def test_the_check_notices_a_command_that_passed_a_broken_guard() -> None:

@@ -170,7 +170,7 @@ def _advice_for_server(
             nick=server.nick,
         )
     return silent[0].unreached or tr(
-        "Its log may show why: kubectl logs -n {namespace} {pod}",
+        "kubectl logs -n {namespace} {pod} may show why. Also read the logs in /var/log/ovn on its node.",
         namespace=central_namespace(model),
         pod=silent[0].pod,
     )

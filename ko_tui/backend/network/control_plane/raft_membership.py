@@ -66,7 +66,7 @@ class NotListed(RaftProblem, frozen=True):
     evidence = N_("{pod} is {nick}, which {leader} does not list")
     effect = N_("It serves stale data until it is stopped, and does not count towards quorum.")
     advice = N_(
-        "Move this database's .db and .hdr files out of /etc/ovn in {pod}, and delete the pod "
+        "Move its database file and its .hdr file out of /etc/ovn in {pod}, and delete the pod "
         "({interrupts_central}). It then joins as a new member."
     )
     pod: str
@@ -80,7 +80,7 @@ class Removed(RaftProblem, frozen=True):
     evidence = N_("{pod} on {node}")
     effect = N_("It serves no clients and does not count towards quorum.")
     advice = N_(
-        "Move this database's .db and .hdr files out of /etc/ovn in {pod}, and delete the pod "
+        "Move its database file and its .hdr file out of /etc/ovn in {pod}, and delete the pod "
         "({interrupts_central}). It then joins as a new member."
     )
     pod: str

@@ -76,7 +76,7 @@ class UnusedOrphan(OrphanRow, frozen=True):
 
 class OrphanInUse(OrphanRow, frozen=True):
     effect = N_("Ports are still connected to them. Removing the rows would disconnect those ports.")
-    advice = N_("Create {kind} {name} again, or see what still uses it: kubectl ko nbctl show {name}")
+    advice = N_("Create {kind} {name} again, or check what still uses it.")
 
 
 class FormerRouter(Difference, frozen=True, kw_only=True):
