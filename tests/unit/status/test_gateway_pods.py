@@ -83,14 +83,12 @@ def test_what_the_pod_lacks(without: Sequence[str], missing: list[str]) -> None:
     assert not result.unread
 
 
-@pytest.mark.parametrize(
-    ("stderr", "is_unread"), [("Permission denied", True), ("(do you need to insmod?)", False)]
-)
+@pytest.mark.parametrize(("stderr", "is_unread"), [("Permission denied", True), ("", False)])
 def test_rules_that_could_not_be_read_are_not_missing(stderr: str, is_unread: bool) -> None:
     class Failing(Gateway):
         def exec(self, pod: PodRef, argv: Sequence[str], **options: Any) -> ExecResult:
             if "legacy" in argv[0]:
-                return ExecResult(b"", stderr.encode(), 1, 0.0)
+                return ExecResult(b"", stderr.encode(), int(is_unread), 0.0)
             return super().exec(pod, argv, **options)
 
     result = Failing("-A ").check()

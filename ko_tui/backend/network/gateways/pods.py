@@ -253,7 +253,7 @@ def _iptables_rules(cluster: Cluster, pod: KubeObject, family: int, cancel: Canc
     def run(*argv: str) -> CommandRun:
         return require_success(_run(cluster, pod, cancel, *argv))
 
-    return read_rules(read_iptables(run, family, ("nat",), is_root=_EGRESS_LABEL not in pod.labels))
+    return read_rules(read_iptables(run, family, ("nat",), is_root=False))  # not every gateway runs as root
 
 
 def _nftables_rules(cluster: Cluster, pod: KubeObject, cancel: Cancel | None) -> list[NatRule]:
