@@ -75,7 +75,11 @@ def _recorded(name: str, saved: str) -> str:
 def _empty_router(cluster: ChangedCluster) -> None:
     cluster.set("Logical_Router", "ovn-cluster", policies=["set", []])
     for pod in cluster.session.app_pods("kube-ovn-controller"):  # a release whose rows are not compared
-        cluster.patch_object("Pod", pod.key, spec={"containers": [{"image": "kube-ovn:v1.13.0"}]})
+        cluster.patch_object(
+            "Pod",
+            pod.key,
+            spec={"containers": [{"name": "kube-ovn-controller", "image": "kube-ovn:v1.13.0"}]},
+        )
 
 
 def _allow_vip(cluster: ChangedCluster) -> None:
