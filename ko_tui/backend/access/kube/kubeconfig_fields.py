@@ -225,7 +225,7 @@ def _require_unique(entries: Sequence[Named]) -> None:
 
 
 def _conflict(first: str, second: str) -> str:
-    return tr("{first} and {second} are both set. Remove one of them.", first=first, second=second)
+    return tr("{first} and {second} are both set. Keep only one.", first=first, second=second)
 
 
 def _missing(key: str) -> str:

@@ -304,7 +304,8 @@ class SnapshotSource:
         if self.archive is None:
             return None
         plain_argv = _normalize_argv(argv)
-        if run := self._runs.get((pod, argv)) or self._runs.get((pod, plain_argv)):
+        runs = (self._runs.get((pod, form)) for form in (argv, plain_argv, *_former_commands(argv)))
+        if run := next(filter(None, runs), None):
             return ExecResult(
                 self.archive.read(run.out), self.archive.read(run.err), run.exit_code, run.duration_ms
             )
@@ -339,6 +340,13 @@ class SnapshotSource:
     def close(self) -> None:
         if self.archive is not None:
             self.archive.close()
+
+
+def _former_commands(argv: Sequence[str]) -> list[tuple[str, ...]]:
+    """Return the commands under which version 0.2.0 saved the NAT rules of a gateway."""
+    tool, _, rest = " ".join(argv).partition("-")
+    variants = {"nft-save -c -t nat": ("save", "legacy-save"), "legacy-save -c": ("legacy-save",)}
+    return [(f"{tool}-{variant}", "-c", "-t", "nat") for variant in variants.get(rest, ())]
 
 
 def _deliver(output: bytes, callback: OnBytes | None) -> bytes:
