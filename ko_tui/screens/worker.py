@@ -21,6 +21,7 @@ from ko_tui.screens.tasks import (
     cancel_in_background,
     new_cancel,
 )
+from ko_tui.util.login import retry_login
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.textual_compat import CompatScreen
 
@@ -109,7 +110,8 @@ class WorkerScreen(CompatScreen):
             topic, next(_task_ids), label, on_result, on_error, on_progress, opens_screen, cleans_up
         )
         self.tasks[topic] = task
-        if opens_screen:
+        if opens_screen:  # so the user has requested it
+            retry_login()
             self.ko.key_order.hold(task)
         work = partial(
             self._run_in_thread, task, function, self.ko.session_holder, self.ko.timing.progress_delay

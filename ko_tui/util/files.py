@@ -136,14 +136,15 @@ def locked(path: Path, *, wait: bool = False) -> Iterator[bool]:
     lock = os.open(path.with_suffix(".lock"), os.O_RDWR | os.O_CREAT, 0o600)
     try:
         deadline = time.monotonic() + (LOCK_SECONDS if wait else 0.0)
-        while not (is_locked := _try_lock(lock)) and time.monotonic() < deadline:
+        while not (is_locked := try_lock(lock)) and time.monotonic() < deadline:
             time.sleep(0.002)
         yield is_locked
     finally:
         os.close(lock)
 
 
-def _try_lock(lock: int) -> bool:
+def try_lock(lock: int) -> bool:
+    """Lock an open file until it is closed. Return False if it is locked already."""
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

@@ -12,16 +12,17 @@ from typing import ClassVar
 class LoginTerminal:
     """How credential plugins get the terminal. ``lend`` calls a function while the front end stays off the terminal.
 
-    With ``has_screen``, it is lent only to a plugin that prompts. ``retries`` counts the user's requests to try again.
+    With ``has_screen``, it is lent only to a plugin that prompts.
     """
 
     current: ClassVar[LoginTerminal | None] = None
     """None where no user can log in: on the dashboard, in the MCP server, and during completion."""
+    retries: ClassVar[int] = 0
+    """Counts the user's requests to try again."""
 
     def __init__(self, lend: Callable[[Callable[[], None]], None], *, has_screen: bool = False) -> None:
         self.lend = lend
         self.has_screen = has_screen
-        self.retries = 0
 
 
 @contextmanager
@@ -37,8 +38,7 @@ def using_terminal(terminal: LoginTerminal | None) -> Iterator[None]:
 
 def retry_login() -> None:
     """Let the next request repeat a login that has failed."""
-    if LoginTerminal.current is not None:
-        LoginTerminal.current.retries += 1
+    LoginTerminal.retries += 1
 
 
 def kubeconfig_paths(kubeconfig: str | None, environment: Mapping[str, str]) -> list[Path]:

@@ -278,3 +278,9 @@ def test_each_way_to_log_in(lab: ApiOnlyLab, tmp_path: Path, login: str) -> None
     }
     with opened(lab, "x", kubeconfig=changed_config(lab, login, logins[login])) as source:
         assert source.list(NODES).items
+
+
+def test_the_output_of_a_plugin_may_come_from_a_child_that_outlives_it(tmp_path: Path) -> None:
+    target = target_with(tmp_path, env=env(ANSWER=answer()))
+    (tmp_path / "plugin").write_text('#!/bin/sh\n(while kill -0 $$ 2>&-; do :; done; echo "$ANSWER") &\n')
+    assert credentials_for(target).identity().authorization == "Bearer t1"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+import subprocess
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -76,6 +78,19 @@ def test_closing_waits_until_the_new_tokens_are_saved(servers: Servers, path: Pa
     with ThreadPoolExecutor(1) as pool:
         pool.submit(credentials.identity)
         assert has_arrived.wait(60)
-        assert path.with_name("kubeconfig.lock").exists()
         credentials.close()
         assert REFRESHED in path.read_text() and not path.with_name("kubeconfig.lock").exists()
+
+
+@pytest.mark.skipif(not shutil.which("kubectl"), reason="kubectl is not installed")
+@pytest.mark.parametrize("command", ["version", "config set-context other"])
+def test_what_kubectl_saves_during_a_refresh_is_kept(servers: Servers, path: Path, command: str) -> None:
+    def run_kubectl() -> None:
+        del servers.before_refresh
+        subprocess.run(["kubectl", "--kubeconfig", path, *command.split()], capture_output=True)
+
+    servers.before_refresh = run_kubectl
+    assert credentials_of(path).identity().authorization == f"Bearer {REFRESHED}"
+    saved = load_kubeconfig(str(path), {})
+    assert saved.users["u"].auth_provider.config["refresh-token"] == servers.refresh_token
+    assert ("other" in saved.contexts) == ("other" in command)

@@ -17,10 +17,12 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.source import NODES, PODS, Cancel, PodRef, UnauthorizedError, WatchEvent
+from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.login import retry_login
 from tests.integration.screens.conftest import own_files
 from tests.integration.source_lab import changed_config, opened
 from tests.support.lab.api.identity import MASTERS, User
@@ -207,8 +209,9 @@ def test_a_plugin_that_gives_none_says_why_and_the_session_lives_on(
             with pytest.raises(UnauthorizedError, match="log in again") as caught:
                 question()
             error: KoError = caught.value
-            assert error.title == "The credential plugin failed" and error.next_step
+            assert error.title == "The login has expired" and error.next_step
         issuer.renew()
+        retry_login()
         assert source.list(NODES).items and source.exec(CLIENT, ["true"]).exit_code == 0
 
 
@@ -231,7 +234,7 @@ async def test_the_pods_screen_says_that_the_login_has_ended(own_api: ApiOnlyLab
             issuer.end()
             own_api.faults.add("drop_watch", after=0, times=1, path="/pods")
             await ask(other.create, PODS, "default", pod("wake"))
-            await driven.sees("The credential plugin failed", "your login has ended")
+            await driven.sees("The login has expired", "your login has ended")
             assert not screen.updates.live and screen.table.count >= count and "client" in driven.text()
             issuer.renew()
             await driven.press("r")
@@ -259,3 +262,32 @@ def test_who_logs_in_again_goes_on_in_the_same_session(own_api: ApiOnlyLab) -> N
         assert source.list(NODES).items and source.exec(CLIENT, ["true"]).exit_code == 0
     finally:
         source.close()
+
+
+async def test_pods_shows_an_expired_login_while_its_watches_run(own_api: ApiOnlyLab, issuer: Issuer) -> None:
+    async with pods_screen(own_api, issuer.config, "x") as (driven, _, screen):
+        issuer.end()
+        with pytest.raises(UnauthorizedError):
+            await ask(screen.session.source.exec, CLIENT, ["true"])
+        await driven.until(lambda: isinstance(screen.error_banner.error, UnauthorizedError))
+        issuer.renew()
+        retry_login()
+        await driven.until(lambda: screen.error_banner.error is None)
+
+
+@pytest.mark.lab
+@pytest.mark.skipif(assets() is not None, reason="kube-apiserver caches an accepted token for 10 s")
+def test_a_login_that_expires_during_a_status_is_not_blamed_on_nodes(
+    running_lab: RunningLab, tmp_path: Path
+) -> None:
+    issuer = Issuer(running_lab, tmp_path)
+    with opened(running_lab, "x", kubeconfig=issuer.config) as source, pytest.raises(UnauthorizedError):
+        collect_health(Cluster(source, SessionOptions(), audit=lambda *_: issuer.end()))
+
+
+def test_a_401_for_an_exec_alone_is_not_an_expired_login(own_api: ApiOnlyLab) -> None:
+    own_api.faults.add("http_status", code=401, path="/exec")
+    with opened(own_api) as source:
+        with pytest.raises(UnauthorizedError):
+            source.exec(CLIENT, ["true"])
+        source.check_login()

@@ -175,7 +175,7 @@ def more_time_advice(seconds: float) -> str:
 def command_timeout(pod: PodRef, argv: Sequence[str], seconds: float) -> ExecTimeoutError:
     """Return the error for a command that ran until its limit."""
     problem = tr(
-        "{program} in {pod} did not finish within {timeout:g} s.",
+        "{program} in {pod} did not finish within {timeout:g} s (--request-timeout).",
         program=program_name(argv),
         pod=pod,
         timeout=seconds,

@@ -9,12 +9,13 @@ from typing import TYPE_CHECKING
 
 from textual.timer import Timer
 
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.age import age_piece, is_old
+from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.pacing import busy_seconds, is_shown
 from ko_tui.screens.tasks import short_switch_interval
-from ko_tui.screens.worker import WorkerScreen
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
 
@@ -27,13 +28,14 @@ if TYPE_CHECKING:
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
 INTERVALS = {"ports": 0.5, "findings": 10.0, "connections": 1.0}
 RETRY_SECONDS = 60.0
+LOGIN_RETRY_SECONDS = 5.0
 OUTDATED_SECONDS = 5.0  # a small cluster is traced again sooner, so its rows do not flicker
 
 
 class StateReader:
     """Reads the states while ``screen`` is in front, and passes them to ``show`` by endpoint key."""
 
-    def __init__(self, screen: WorkerScreen, show: Callable[[dict[str, Finding]], None]) -> None:
+    def __init__(self, screen: BaseScreen, show: Callable[[dict[str, Finding]], None]) -> None:
         self._screen = screen
         self._show_states = show
         self.survey: PodSurvey | None = None
@@ -41,6 +43,7 @@ class StateReader:
         self._states: dict[str, Finding] = {}
         self._visible: Sequence[str] = ()
         self._waiting: dict[str, Timer] = {}  # the parts that a timer will read
+        self._lacks_login = False
         self._age = ""  # of the states; "" while they are current
 
     def read(self, part: str) -> None:
@@ -53,7 +56,7 @@ class StateReader:
             part,
             partial(self._read_in_thread, part),
             lambda _: self._finished(part),
-            on_error=lambda _: self._read_later(part, RETRY_SECONDS),
+            on_error=partial(self._failed, part),
             on_progress=self._update,
         )
 
@@ -94,13 +97,24 @@ class StateReader:
             "findings": survey.read_findings,
             "connections": survey.read_connections,
         }
-        with short_switch_interval():
+        with short_switch_interval(), session.requiring_login():
             stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.states()))
 
     def _read_later(self, part: str, seconds: float) -> None:
         self._waiting[part] = self._screen.set_timer(seconds, partial(self.read, part))
 
+    def _failed(self, part: str, error: KoError) -> None:
+        from ko_tui.backend.access.source import UnauthorizedError  # not before the first paint
+
+        if isinstance(error, UnauthorizedError):
+            self._lacks_login = True
+            self._screen.error_banner.show(error)
+        self._read_later(part, LOGIN_RETRY_SECONDS if self._lacks_login else RETRY_SECONDS)
+
     def _finished(self, part: str) -> None:
+        if self._lacks_login:
+            self._lacks_login = False
+            self._screen.load(fresh=True)
         if part == "ports" and part not in self.parts_read:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:

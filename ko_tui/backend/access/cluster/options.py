@@ -129,7 +129,7 @@ def kube_ovn_namespace(args: argparse.Namespace) -> str:
 
 
 def _request_timeout(text: str) -> float:
-    return 0.0 if text in ("", "0", "0s") else parse_duration(text, "--request-timeout")
+    return 0.0 if text in ("", "0", "0s", "0m", "0h") else parse_duration(text, "--request-timeout")
 
 
 def session_options(args: argparse.Namespace) -> SessionOptions:

@@ -92,7 +92,6 @@ class ApiClient:
             self._target_prefix = self.origin + self._target_prefix  # the proxy forwards it, without a tunnel
         self._aborts: weakref.WeakSet[Abort] = weakref.WeakSet()
         self._closed = False
-        self._was_logged_in = False
         self._doubts_login = False  # since the last check, a login has failed or a request has got a 401
         self._lock = threading.Lock()
         self._pool: HTTPConnectionPool | None = None
@@ -215,8 +214,6 @@ class ApiClient:
             raise
         if exchange.response.status == 401:
             self._doubts_login = True
-        elif "Upgrade" not in request.headers and exchange.response.status < 300:
-            self._was_logged_in = True
         return exchange
 
     def check_login(self) -> None:
@@ -229,7 +226,7 @@ class ApiClient:
         try:
             self.call("GET", "/api")
         except UnauthorizedError as error:
-            if self._was_logged_in:
+            if self.credentials.accepted:
                 error.title = tr("The login has expired")
             raise
         except KoError:
@@ -273,6 +270,8 @@ class ApiClient:
         if "Upgrade" not in headers:
             self.stall.on_data()
             self.clock_ahead = _clock_difference(exchange.response.headers.get("Date", ""))
+        if exchange.response.status != 401:
+            self.credentials.accepted = identity
         self.throttle.observe(exchange.response)
         return exchange
 

@@ -58,7 +58,8 @@ class PluginCredentials(Credentials, eq=False):
         with self._lock:
             if refused is not self._identity:
                 return True  # the plugin has run since, even if it printed the same token
-            if refused is self._renewed and self.clock() < self._renewed_at + RETRY_S:
+            never_worked = refused is self._renewed and refused is not self.accepted
+            if never_worked and self.clock() < self._renewed_at + RETRY_S:
                 return False  # otherwise each request would start another login
             super().renew(refused)
             self._renewed = self._identity
@@ -89,8 +90,8 @@ class PluginCredentials(Credentials, eq=False):
         is_interactive = terminal is not None and os.isatty(STDIN) and plugin.interactive_mode != "Never"
         if plugin.interactive_mode == "Always" and not is_interactive:
             raise self._error(
-                tr("needs a terminal to prompt for input (interactiveMode: Always), but none is available."),
-                tr("Start ko-tui again on a terminal."),
+                tr("needs a terminal (interactiveMode: Always), and cannot prompt here."),
+                tr("To log in, start ko-tui again from a shell."),
             )
         seconds = self.timeout if terminal is None else ATTENDED_S
         process = PluginProcess(
@@ -158,8 +159,8 @@ def _login_advice() -> str:
     if terminal is None:
         return tr("Log in with kubectl in another terminal, or start ko-tui again.")
     if terminal.has_screen:
-        return tr("Press r to log in.")
-    return tr("Try again, or check the user of this context in the kubeconfig.")
+        return tr("Refresh or try again to log in.")
+    return tr("Run kubectl get --raw /version with the same kubeconfig to see its error.")
 
 
 def _describe_failure(process: PluginProcess, seconds: float) -> str:

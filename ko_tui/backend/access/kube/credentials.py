@@ -37,6 +37,7 @@ class Credentials(Struct, eq=False, kw_only=True):
     """Provides an identity, and caches it until it expires by ``clock``. Threads share one login, and its failure."""
 
     clock: Callable[[], float] = time.time
+    accepted: Identity | None = None  # the last that the server did not refuse
     _lock: threading.RLock = field(default_factory=threading.RLock)
     _closed: Cancel = field(default_factory=Cancel)
     _identity: Identity | None = None
@@ -68,14 +69,14 @@ class Credentials(Struct, eq=False, kw_only=True):
         if self._closed.cancelled:
             raise RequestCancelledError(tr("Cancelled before it started."))
         failure = self._failure
-        if failure and self.clock() < failure.retry_at and failure.retries == _user_retries():
+        if failure and self.clock() < failure.retry_at and failure.retries == LoginTerminal.retries:
             raise failure.error.with_traceback(None)
         try:
             obtained = self._obtain()
         except KubeconfigError as error:  # reading the files again costs little
             raise LoginError(error.what, error.next_step) from None
         except LoginError as error:
-            self._failure = _Failure(error, self.clock() + self._retry_delay(), _user_retries())
+            self._failure = _Failure(error, self.clock() + self._retry_delay(), LoginTerminal.retries)
             self._delay = min(2 * self._delay, MAX_RETRY_S)
             raise
         self._failure = None
@@ -113,7 +114,7 @@ class KubeconfigCredentials(Credentials, eq=False):
         self._closed.cancel()
         try:
             self._refresher.shutdown()
-        finally:  # after a second Ctrl-C, only the lock is removed
+        finally:  # a second Ctrl-C ends the request
             self._stop_refresh.cancel()
             self._refresher.shutdown()
 
@@ -178,7 +179,3 @@ def _read_token(path: str) -> str:
     if token := read_named_file("tokenFile", path).decode("utf-8", "replace").strip():
         return token
     raise KubeconfigError(tr("tokenFile {path} is empty.", path=path))
-
-
-def _user_retries() -> int:
-    return LoginTerminal.current.retries if LoginTerminal.current else 0

@@ -6,8 +6,9 @@ import base64
 import errno
 import os
 import time
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,11 +18,12 @@ from ko_tui.backend.access.kube.kubeconfig_fields import Base64, ConfigFile, Kub
 from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
 from ko_tui.util.decoders import convert
-from ko_tui.util.files import write_file
+from ko_tui.util.files import NewFile, try_lock, write_file
 from ko_tui.util.go_yaml import GoLoader, dump_for_go
 from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
 LOCK_WAIT_S = 3.0
+REFRESH_WAIT_S = 20.0  # for another process of ko-tui, which may be suspended
 _LISTS_OF_ENTRIES = ("clusters", "users", "contexts", "extensions", "env")
 
 
@@ -82,20 +84,44 @@ def _without_nulls(value: Any, key: str = "") -> Any:
 
 
 @contextmanager
-def editing_provider(path: Path, user: str) -> Iterator[dict[str, str]]:
-    """Yield the current settings of a user's auth provider under kubectl's lock, and then save them.
+def refreshing(path: Path) -> Iterator[None]:
+    """Check that a file can be saved, and make other processes of ko-tui wait for the block. Raises KubeconfigError.
 
-    Raises KubeconfigError. If the file cannot be written, that happens before the block.
+    The block does not hold kubectl's lock: kubectl does not wait for it, and would lose tokens that it has just got.
     """
-    try:
+    with _saving(path), ExitStack() as stack:
         if not (path.is_file() and os.access(path, os.W_OK)):
             raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
-        with _locked(path):
-            document = _read_document(path)
-            settings = _provider_settings(document, path, user)
-            _replace(path, path.read_bytes())  # proves that there is space
-            yield settings
-            _replace(path, dump_for_go(document).encode())
+        folder = os.open(path.resolve().parent, os.O_RDONLY)
+        stack.callback(os.close, folder)
+        with suppress(OSError):  # not every file system can lock a directory
+            _wait_until(partial(try_lock, folder), REFRESH_WAIT_S)
+        with NewFile(path) as trial:
+            trial.out.write(bytes(path.stat().st_size))
+            trial.out.flush()
+        yield
+
+
+def read_provider(path: Path, user: str) -> dict[str, str]:
+    """Return the current settings of a user's auth provider, once the file is not locked. Raises KubeconfigError."""
+    with _saving(path):
+        if not _wait_until(lambda: not _lock_of(path).exists(), LOCK_WAIT_S):
+            raise _locked_error(path)
+        return _provider_settings(_read_document(path), path, user)
+
+
+def save_tokens(path: Path, user: str, tokens: Mapping[str, str]) -> None:
+    """Change some settings of a user's auth provider, under kubectl's lock. Raises KubeconfigError."""
+    with _saving(path), _locked(path):
+        document = _read_document(path)
+        _provider_settings(document, path, user).update(tokens)
+        _replace(path, dump_for_go(document).encode())
+
+
+@contextmanager
+def _saving(path: Path) -> Iterator[None]:
+    try:
+        yield
     except OSError as error:
         raise KubeconfigError(
             tr("New tokens cannot be saved in {path}: {reason}.", path=path, reason=reason_of(error)),
@@ -122,16 +148,9 @@ def _replace(path: Path, content: bytes) -> None:
 
 @contextmanager
 def _locked(path: Path) -> Iterator[None]:
-    """Hold the lock that kubectl uses: the file ``PATH.lock``, which exists only meanwhile."""
-    lock = Path(f"{path}.lock")
-    deadline = time.monotonic() + LOCK_WAIT_S
-    while not _create(lock):
-        if time.monotonic() > deadline:
-            raise KubeconfigError(
-                tr("{path} is locked, so new tokens cannot be saved.", path=path),
-                tr("If no kubectl or ko-tui is running, remove {lock}.", lock=lock),
-            )
-        time.sleep(0.05)
+    lock = _lock_of(path)
+    if not _wait_until(partial(_create, lock), LOCK_WAIT_S):
+        raise _locked_error(path)
     try:
         yield
     finally:
@@ -143,4 +162,25 @@ def _create(lock: Path) -> bool:
         lock.touch(mode=0, exist_ok=False)
     except FileExistsError:
         return False
+    return True
+
+
+def _lock_of(path: Path) -> Path:
+    """Return kubectl's lock: a file that exists only while the kubeconfig is written."""
+    return Path(f"{path}.lock")
+
+
+def _locked_error(path: Path) -> KubeconfigError:
+    return KubeconfigError(
+        tr("{path} is locked, so new tokens cannot be saved.", path=path),
+        tr("If no kubectl or ko-tui is running, remove {lock}.", lock=_lock_of(path)),
+    )
+
+
+def _wait_until(condition: Callable[[], bool], seconds: float) -> bool:
+    deadline = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(0.05)
     return True

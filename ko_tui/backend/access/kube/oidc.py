@@ -24,7 +24,7 @@ from ko_tui.backend.access.kube.http import (
 from ko_tui.backend.access.kube.identity import Identity, basic
 from ko_tui.backend.access.kube.kubeconfig import ContextConfig
 from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError, read_named_file
-from ko_tui.backend.access.kube.kubeconfig_file import decode_base64, editing_provider
+from ko_tui.backend.access.kube.kubeconfig_file import decode_base64, read_provider, refreshing, save_tokens
 from ko_tui.backend.access.kube.proxy import proxy_for
 from ko_tui.backend.access.kube.tls import trusting_context
 from ko_tui.backend.access.kube.urls import split_url
@@ -37,6 +37,7 @@ T = TypeVar("T")
 
 EXPIRY_MARGIN_S = 10.0
 TIMEOUT_S = 20.0
+KUBECTL_SAVE_S = 0.5  # for a kubectl that has just used the same refresh token
 MAX_REDIRECTS = 10
 BODY_LIMIT = 1024 * 1024  # bytes
 
@@ -92,10 +93,21 @@ def refresh_id_token(config: ContextConfig, endpoint: str, abort: Abort, now: fl
     An issuer may accept each refresh token only once. So it is sent only if its successor can be saved, and only if no
     other program has used it meanwhile.
     """
-    with editing_provider(config.user_file, config.user_name) as settings:
-        if refresh_time(settings.get("id-token")) <= now:
-            settings.update(_request_tokens(settings, endpoint, abort))
-        return settings["id-token"]
+    path = config.user_file
+    with refreshing(path):
+        settings = read_provider(path, config.user_name)
+        if refresh_time(settings.get("id-token")) > now:
+            return settings["id-token"]
+        try:
+            tokens = _request_tokens(settings, endpoint, abort)
+        except LoginError:
+            abort.wait(KUBECTL_SAVE_S)
+            token = read_provider(path, config.user_name).get("id-token", "")
+            if refresh_time(token) > now:
+                return token
+            raise
+        save_tokens(path, config.user_name, tokens)
+        return tokens["id-token"]
 
 
 def _request_tokens(settings: Mapping[str, str], endpoint: str, abort: Abort) -> dict[str, str]:

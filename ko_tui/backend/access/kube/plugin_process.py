@@ -28,8 +28,11 @@ from ko_tui.util.login import LoginTerminal
 
 OUTPUT_LIMIT = 1024 * 1024  # bytes
 POLL_S = 0.05
-PROMPT_S = 1.0  # a plugin that still runs this long after its first message waits for the user
-SILENT_S = 8.0  # so may one that runs this long without any, such as for a security key
+# A plugin is taken to wait for the user if it still runs this long after:
+PROMPT_S = 0.5  # an unfinished line
+MESSAGE_S = 3.0  # a whole line, which may be a login URL or only a warning
+SILENT_S = 8.0  # its start, as for a security key
+LINGER_S = 2.0  # for the output of its children, once it has ended
 STDIN = 0
 STDERR = 2
 # The leader of a session gets the first terminal that it opens as /dev/tty (credentials(7)).
@@ -127,7 +130,8 @@ class PluginProcess:
 
     def _on_message(self, data: bytes) -> None:
         self.messages += data
-        self._prompts_at = min(self._prompts_at, time.monotonic() + PROMPT_S)
+        delay = MESSAGE_S if data.endswith(b"\n") else PROMPT_S
+        self._prompts_at = min(self._prompts_at, time.monotonic() + delay)
         if self.has_prompted:
             os.write(STDERR, data)
 
@@ -139,7 +143,9 @@ class PluginProcess:
         """Read until the plugin has ended. A browser that it has started may keep its output open for longer."""
         while self._is_running() and not until():
             status = self._process.poll()
-            ready = self._selector.select(POLL_S if status is None else 0)
+            is_open = any(key.fileobj is self._process.stdout for key in self._selector.get_map().values())
+            linger = LINGER_S if is_open else 0
+            ready = self._selector.select(POLL_S if status is None else linger)
             for key, _ in ready:
                 if data := os.read(key.fd, 65536):
                     key.data(data)

@@ -80,6 +80,7 @@ class PodSurvey:
         self._checked: CheckedPorts | None = None
         self._traced: Traced | None = None
         self._pause_until = 0.0
+        self._failed_at = 0.0  # a later refresh ends the pause after a failure
 
     def states(self) -> NetworkStates:
         """Return the states as far as they are known."""
@@ -147,6 +148,8 @@ class PodSurvey:
     ) -> None:
         """Trace the connections from each endpoint and then those to it, after a change and a pause."""
         before = self.traces
+        if 0 < self._failed_at < cluster.cache.renewed_at:
+            self._pause_until = self._failed_at = 0.0
         try:
             if time.monotonic() < self._pause_until:
                 self._confirm(cluster)
@@ -167,6 +170,7 @@ class PodSurvey:
         )
         self.traces = replace(self.traces, connections=connections)
         self._traced = None
+        self._failed_at = now()
         self._pause_until = time.monotonic() + RETRY_SECONDS
 
     @background_work()

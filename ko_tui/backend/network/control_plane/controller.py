@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from functools import partial
-from math import inf
 from typing import Self
 
 from msgspec import Struct
@@ -37,6 +36,7 @@ from ko_tui.i18n import N_, format_duration, tr
 
 SUSPECT_AGE = 30.0  # seconds; an older lease may still be renewed, by a pod whose clock is behind
 RENEWAL_SECONDS = 10.0  # a running controller renews its lease within this time
+RECHECK_SECONDS = 3600.0  # until a lease that was not renewed is watched again
 POLL_SECONDS = 0.5
 STALE_LEASE_SECONDS = 60.0  # kube-ovn-controller renews its lease every few seconds
 
@@ -144,13 +144,16 @@ def controller_leases(model: Model) -> Sequence[LeaseHealth]:
     cluster = model.cluster
     try:
         spec = Lease(cluster.source.get(LEASES, cluster.namespace, CONTROLLER)).spec
+        if cluster.live and spec.renew_time and seconds_since(cluster, spec.renew_time) > SUSPECT_AGE:
+            # That copy is from the start of the question, which a login or a slow node may have delayed.
+            spec = Lease(whole_object(cluster.source, LEASES, cluster.namespace, CONTROLLER)).spec
     except NotFoundError:
         return []
     age = seconds_since(cluster, spec.renew_time) if spec.renew_time else None
     lease = LeaseHealth(CONTROLLER, spec.holder_identity, age, spec.lease_duration_seconds or 15)
     if cluster.live and age and age > SUSPECT_AGE:
         wait = partial(_wait_for_renewal, cluster, spec.renew_time)
-        if cluster.cache.get(("lease", spec.renew_time), wait, max_age=inf).value:
+        if cluster.cache.get(("lease", spec.renew_time), wait, max_age=RECHECK_SECONDS).value:
             return [replace(lease, age=0.0, behind=age)]
     return [lease]
 
