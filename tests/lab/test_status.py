@@ -10,6 +10,7 @@ import shlex
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube import api_client
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import open_snapshot
-from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.access.source import LEASES, PodRef
 from ko_tui.backend.commands.diagnose.checks import diagnose
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.backend.commands.snapshot.save import save_snapshot
@@ -33,12 +34,14 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state import clock as cluster_clock
 from ko_tui.backend.network.control_plane import translation
+from ko_tui.backend.network.control_plane.controller import CONTROLLER, controller_leases
 from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.control_plane.translation import translation_state
 from ko_tui.cli.entry import main
 from ko_tui.util.clock import now
 from tests.support.lab.api import controllers
+from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
@@ -48,7 +51,7 @@ from tests.support.startup_records import RECORDS
 pytestmark = pytest.mark.lab
 
 
-def opened(lab: RunningLab) -> Cluster:
+def opened(lab: ApiOnlyLab) -> Cluster:
     return open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
 
 
@@ -492,6 +495,18 @@ def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyP
     finally:
         running_lab.labels.controller_clock = datetime.timedelta()
     health_when(running_lab, lambda h: not keys(h))
+
+
+def test_a_lease_from_the_start_of_a_slow_question_is_read_again(own_api: ApiOnlyLab) -> None:
+    def renew(seconds_ago: int) -> None:
+        time = datetime.datetime.fromtimestamp(now() - seconds_ago, datetime.UTC).isoformat()
+        own_api.patch("Lease", CONTROLLER, "kube-system", lambda lease: lease["spec"].update(renewTime=time))
+
+    with closing(opened(own_api)) as cluster, cluster.question():
+        renew(600)
+        cluster.source.get(LEASES, "kube-system", CONTROLLER)
+        renew(0)
+        assert not controller_leases(Model(cluster))[0].behind
 
 
 def test_a_blind_controller(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
