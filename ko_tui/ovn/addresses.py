@@ -7,8 +7,21 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
+from ko_tui.util.regex import regex
+
 ANY_NETWORK = {4: "0.0.0.0/0", 6: "::/0"}
 EXAMPLE_ADDRESS = {4: "198.51.100.1", 6: "2001:db8::1"}  # RFC 5737, RFC 3849
+
+# These two match the most common canonical forms, which saves parsing the addresses of each pod.
+_GROUP = "[1-9a-f][0-9a-f]{0,3}+"
+_SHORT_IPV6 = rf"(?:{_GROUP}:){{1,4}}+:(?:{_GROUP}(?::{_GROUP})?+)?+(?![\w:.])"
+_USUAL_PORT_ENTRY = regex(rf"(?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}}(?: [0-9.]+)?(?: {_SHORT_IPV6})?")
+_TWO_COLONS = regex(":[0-9a-fA-F]*+:")
+_IPV6_OR_MAC = regex(
+    rf"(?<![\w:])(?!{_SHORT_IPV6})(?:[0-9a-fA-F]*+:){{2,}}+[0-9a-fA-F]*+(?:(?:\.[0-9]+){{3}})?(?!\w)"
+)
+_MAC = regex("(?:[0-9a-fA-F]{1,2}:){5}[0-9a-fA-F]{1,2}")
+_NETWORK = regex(r"(?<![\w:.])[0-9a-f:.]++/[0-9.]++")
 
 
 def parse_address(text: str) -> IPv4Address | IPv6Address | None:
@@ -29,8 +42,8 @@ def parse_network(text: str) -> IPv4Network | IPv6Network | None:
 
 
 def split_list(text: str) -> list[str]:
-    """Return the entries of a comma-separated list as they are written, without empty ones."""
-    return [entry for entry in text.split(",") if entry]
+    """Return the entries of a comma-separated list without empty ones. Addresses are canonical."""
+    return [entry for entry in canonical_text(text).split(",") if entry]
 
 
 def merge_lists(*texts: str) -> list[str]:
@@ -39,7 +52,8 @@ def merge_lists(*texts: str) -> list[str]:
 
 
 def split_addresses(text: str) -> tuple[str, ...]:
-    """Return the addresses of a list such as ``10.16.0.5/16,fd00::5``, without prefix lengths."""
+    """Return the canonical addresses of a list such as ``10.16.0.5/16,fd00::5``, without prefix lengths."""
+    text = canonical_text(text)
     if "," not in text:  # several times for each pod
         return (text.partition("/")[0],) if (text := text.strip()) else ()
     return tuple(part.strip().split("/")[0] for part in text.split(",") if part.strip())
@@ -91,6 +105,42 @@ def canonical_address(text: str) -> str:
     return str(parse_address(text) or "")
 
 
+def canonical_text(text: str) -> str:
+    """Return any text with its IPv6 addresses in their canonical form (RFC 5952), and its MACs in lower case."""
+    if ":" not in text or not _TWO_COLONS.search(text):
+        return text
+    return _IPV6_OR_MAC.sub(lambda match: _canonical_word(match[0]), text)
+
+
+def _canonical_word(word: str) -> str:
+    if address := packed(word):
+        return socket.inet_ntop(socket.AF_INET6, address)
+    return word.lower() if _MAC.fullmatch(word) else word
+
+
+def canonical_port_entry(entry: str) -> str:
+    """Return ``MAC IP IP ...`` in its canonical form. Unlike in a match, this MAC may lack its leading zeros."""
+    if _USUAL_PORT_ENTRY.fullmatch(entry):
+        return entry
+    mac, *others = canonical_text(entry).split() or [""]
+    if _MAC.fullmatch(mac):
+        mac = ":".join(part.zfill(2) for part in mac.split(":"))
+    return " ".join((mac, *others))
+
+
+def canonical_networks(text: str) -> str:
+    """Return :func:`canonical_text` with each network as a CIDR without host bits, or as its only address."""
+    text = canonical_text(text)
+    return _NETWORK.sub(lambda match: _shortest_network(match[0]), text) if "/" in text else text
+
+
+def _shortest_network(word: str) -> str:
+    network = parse_network(word)
+    if network is None or word.endswith(f"/{network.hostmask}"):  # OVN has no inverted masks
+        return word
+    return str(network if network.num_addresses > 1 else network.network_address)
+
+
 class AddressRanges:
     """Ranges of addresses, without malformed ones. They are bytes, since ``ipaddress`` is too slow for all pods."""
 
@@ -117,6 +167,11 @@ class AddressRanges:
             if first <= address <= last and len(first) == len(address):
                 return True
         return False
+
+
+def in_family(addresses: Iterable[str], family: int) -> tuple[str, ...]:
+    """Return the addresses or CIDRs of one IP family, 4 or 6."""
+    return tuple(address for address in addresses if (":" in address) == (family == 6))
 
 
 def ip_field(address: str) -> str:

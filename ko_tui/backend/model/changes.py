@@ -15,7 +15,9 @@ from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.state.controller import predates
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
+from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.database import Table
+from ko_tui.ovn.ovsdb.rows import Row
 
 
 class Change(NamedTuple):
@@ -123,5 +125,10 @@ def row_changes(old: Table, new: Table) -> list[Change]:
     uuids = list(new.without(old))
     if len(old) + sum(uuid not in old for uuid in uuids) > len(new):
         uuids += set(old).difference(new)
-    changes = (Change(uuid, old.get(uuid), new.get(uuid)) for uuid in uuids)
+    changes = (Change(uuid, _canonical(old, uuid), _canonical(new, uuid)) for uuid in uuids)
     return [change for change in changes if change.old != change.new]
+
+
+def _canonical(table: Table, uuid: str) -> Row | None:
+    row = table.get(uuid)
+    return row and canonical_row(table.name, row)

@@ -32,6 +32,7 @@ from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.clock import now
@@ -314,7 +315,8 @@ class Model:
         columns = tuple(columns)
         self._read_columns[table].add(columns)
         self._reads.add(hash((table, uuid, columns)))
-        return self._database.table(table).get(uuid, columns)
+        row = self._database.table(table).get(uuid, columns)
+        return row and canonical_row(table, row)
 
     def uuid_of(self, table: str, name: str) -> str:
         """Return the UUID of the row with a name, or "". Changes of its other columns do not repeat the caller."""
@@ -327,7 +329,7 @@ class Model:
 
     @property
     def database(self) -> Database:
-        """The northbound database. Any change in a table that is read through it repeats the caller."""
+        """The northbound database as written. Any change in a table that is read through it repeats the caller."""
         return _RecordingDatabase(self._database, lambda table: self._reads.add(hash((table, "", None))))
 
     def lookup(self, index: Index[V], key: Hashable) -> Collection[V]:
@@ -375,7 +377,9 @@ class Model:
         if source in KINDS:
             return self._store(source).by_key.values()
         table = self._database.table(source)
-        return ({"_uuid": uuid} for uuid in table) if columns == ("_uuid",) else table.rows(columns)
+        if columns == ("_uuid",):
+            return ({"_uuid": uuid} for uuid in table)
+        return map(partial(canonical_row, source), table.rows(columns))
 
     @contextmanager
     def recording(self) -> Iterator[Reads]:

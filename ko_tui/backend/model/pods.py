@@ -26,7 +26,7 @@ from ko_tui.backend.model.state.routes import Link, in_netns, parse_links, route
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
-from ko_tui.ovn.addresses import parse_address
+from ko_tui.ovn.addresses import parse_address, split_addresses
 
 T = TypeVar("T")
 
@@ -78,6 +78,12 @@ def uses_host_kernel(model: Model, nic: Endpoint) -> bool:
     """Return whether the same pod still runs, and not in a sandbox."""
     pod = _whole_pod(model, nic)
     return pod is not None and pod.is_running and not pod.spec.runtime_class_name
+
+
+def assigned_addresses(model: Model, nic: Endpoint) -> Sequence[str]:
+    """Return the addresses that the annotations of its pod give a NIC now."""
+    pod = _whole_pod(model, nic)
+    return split_addresses(pod.ovn_annotation("ip_address", nic.provider)) if pod else ()
 
 
 @fact("Pod")

@@ -17,7 +17,7 @@ from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_port, r
 from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds
 from ko_tui.backend.model.state.pod_events import needs_address, pending_pods, waits_for_kubelet
 from ko_tui.backend.model.state.port_bindings import PortBinding, PortBindings, port_bindings
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.errors import ClusterError
 
 BINDINGS = "Port_Binding"
@@ -98,6 +98,14 @@ def nic_of_port(model: Model, port: str) -> Endpoint | None:
     node = model.object(Node, port.removeprefix(NODE_PORT)) if port.startswith(NODE_PORT) else None
     nic = node_endpoint(node.raw) if node else endpoint_of_port(model.cluster, port)
     return nic if nic is not None and nic.lsp == port else None
+
+
+def with_own_addresses(model: Model, end: Endpoint) -> Endpoint:
+    """Return the NIC at an end of a path. As an end, a gateway or a node has the address that it forwards for."""
+    port = known_bindings(model).ports.get(end.lsp)
+    if port is None or port.type or not set(end.ips).isdisjoint(port.addresses):
+        return end
+    return read_if_available(None, nic_of_port, model, end.lsp) or end
 
 
 def current_nic(model: Model, nic: Endpoint) -> Endpoint | None:

@@ -7,6 +7,7 @@ from typing import Literal
 
 from msgspec import Struct
 
+from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 from ko_tui.util.regex import regex
 
@@ -166,7 +167,7 @@ def _status(facts: dict[str, str], servers: list[RaftServer]) -> RaftStatus:
 def _host(remote: str) -> str:
     """Return the host of ``tcp:HOST:PORT`` or ``ssl:[HOST]:PORT``; any other remote as it is."""
     match = _REMOTE.fullmatch(remote)
-    return match[1] if match else remote
+    return canonical_text(match[1]) if match else remote
 
 
 def _server(row: re.Match[str]) -> RaftServer:

@@ -219,7 +219,7 @@ def test_a_headline_without_a_packet_has_the_plain_reason() -> None:
         ),
         (
             "default/underlay default/client 02:00:00:00:00:01 icmp",  # its subnet has natOutgoing
-            "The physical network has no route to 10.16.0.10",
+            "only if the physical network routes 10.16.0.0/16 to a node",
         ),
         ("vpc2/tenant-a svc/default/web tcp 80", "No load balancer of subnet vpc2-net (VPC vpc2) serves"),
         ("node//kube-ovn-worker svc/kube-system/kube-dns udp 53", "The node translates it"),

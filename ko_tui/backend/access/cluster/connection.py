@@ -25,6 +25,7 @@ from ko_tui.backend.access.cluster.pods import (
     find_central_namespace,
     find_namespace,
     list_app,
+    rbac_command,
     ready_pod,
     tool_container,
 )
@@ -237,8 +238,8 @@ class Cluster:
                 if self.central_namespace == self.namespace:
                     raise
                 advice = tr(
-                    "ko-tui rbac --central-namespace {namespace} prints the permissions that ko-tui needs.",
-                    namespace=self.central_namespace,
+                    "{command} prints the required permissions.",
+                    command=rbac_command("read-only", self.namespace, self.central_namespace),
                 )
                 raise ForbiddenError(error.what, advice) from None
             finally:

@@ -20,7 +20,7 @@ from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import in_networks, split_addresses
+from ko_tui.ovn.addresses import canonical_text, in_networks, split_addresses
 from ko_tui.util.sharing import shared
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]
@@ -231,13 +231,19 @@ def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
         lsp=intern(logical_port(vm or common.name, common.namespace, provider)),
         provider=intern(provider),
         vm=vm,
-        gateway=intern(annotation("gateway", provider)),
-        cidr=intern(annotation("cidr", provider)),
+        gateway=_shared_addresses(annotation("gateway", provider)),
+        cidr=_shared_addresses(annotation("cidr", provider)),
         vlan=annotation("vlan_id", provider),
         why_untraceable=why_untraceable,
         security_groups=tuple(map(intern, split_addresses(annotation("security_groups", provider)))),
         has_default_route=provider != DEFAULT_PROVIDER and _has_default_route(pod, provider),
     )
+
+
+@lru_cache(256)
+def _shared_addresses(text: str) -> str:
+    """Return the gateways or networks of a subnet in their canonical form, as one string for all its pods."""
+    return intern(canonical_text(text))
 
 
 def _has_default_route(pod: Pod, provider: str) -> bool:
@@ -282,8 +288,8 @@ def node_endpoint(item: KubeObject) -> Endpoint:
         node=node.name,
         phase="Ready" if node.is_ready else "NotReady",
         lsp=node.ovn_annotation("port_name") or f"{NODE_PORT}{node.name}",
-        gateway=node.ovn_annotation("gateway"),
-        cidr=node.ovn_annotation("cidr"),
+        gateway=_shared_addresses(node.ovn_annotation("gateway")),
+        cidr=_shared_addresses(node.ovn_annotation("cidr")),
         ready=node.is_ready,
         uid=node.uid,
         why_untraceable="" if mac else tr("Kube-OVN has not given this node a join port yet."),
@@ -303,7 +309,7 @@ def service_endpoint(item: KubeObject) -> Endpoint:
         ports=tuple(
             _format_port(port.port, port.protocol, port.name, port.target_port) for port in service.ports
         ),
-        outside=(*service.load_balancer_ips, *service.spec.external_ips),
+        outside=(*service.load_balancer_ips, *map(canonical_text, service.spec.external_ips)),
         uid=service.uid,
         ready=bool(ips),
         why_untraceable=tr("A Service is a destination, not a source."),

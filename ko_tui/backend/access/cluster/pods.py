@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 
 from ko_tui.backend.access.kinds.containers import ContainerStatus
@@ -83,6 +84,16 @@ def describe_container(container: ContainerStatus) -> str:
             status="?" if last.exit_code is None else last.exit_code,
         )
     return description
+
+
+def rbac_command(profile: str, namespace: str, central_namespace: str) -> str:
+    """Return the command that prints a profile for these namespaces. It reads no cluster, so it cannot find them."""
+    words = ["ko-tui", "rbac", f"--{profile}"]
+    if namespace != DEFAULT_NAMESPACE:
+        words += ["--kube-ovn-namespace", namespace]
+    if central_namespace not in ("", namespace):
+        words += ["--central-namespace", central_namespace]
+    return shlex.join(words)
 
 
 def node_ips(workload: KubeObject) -> list[str]:

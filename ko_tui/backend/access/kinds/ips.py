@@ -34,7 +34,7 @@ class IP(AddressHolder, frozen=True):
         """Its addresses. An object that was made by hand lacks ``ipAddress`` until the controller sets it."""
         spec = self.spec
         return (
-            spec.ip_address.split(",")
+            split_list(spec.ip_address)
             if spec.ip_address
             else merge_lists(spec.v4_ip_address, spec.v6_ip_address)
         )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ko_tui.backend.access.kinds.base import Part, TypedObject
 from ko_tui.backend.access.source import NODES
+from ko_tui.ovn.addresses import canonical_text
 
 
 class Taint(Part, frozen=True):
@@ -39,4 +40,6 @@ class Node(TypedObject, frozen=True):
 
     @property
     def internal_ips(self) -> list[str]:
-        return [entry.address for entry in self.status.addresses if entry.type == "InternalIP"]
+        return [
+            canonical_text(entry.address) for entry in self.status.addresses if entry.type == "InternalIP"
+        ]

@@ -8,6 +8,7 @@ from ko_tui.backend.access.kinds.base import NO_NEW_PODS, Part, ReferenceField, 
 from ko_tui.backend.access.kinds.containers import Container, ContainerPort, ContainerStatus
 from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS, VMIS
 from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import canonical_text
 
 DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"
 NETWORK_ANNOTATIONS = (DEFAULT_NETWORK_ANNOTATION, "k8s.v1.cni.cncf.io/networks")
@@ -31,7 +32,7 @@ class PodSpec(Part, frozen=True):
     def resolver(self) -> str:
         """The first name server: CLUSTER_DNS, NODE_DNS or an address. It is "" in older snapshots."""
         if self.dns_policy == "None":
-            return next(iter(self.dns_config.nameservers), NODE_DNS)
+            return next(map(canonical_text, self.dns_config.nameservers), NODE_DNS)
         return NODE_DNS if self.dns_policy == "Default" else self.dns_policy and CLUSTER_DNS
 
 

@@ -9,7 +9,7 @@ from msgspec import field
 
 from ko_tui.backend.access.kinds.base import NO_NAT, Part, ReferenceField, TypedObject
 from ko_tui.backend.access.source import ENDPOINT_SLICES, SERVICES, JsonObject, Resource, kube_ovn
-from ko_tui.ovn.addresses import split_list
+from ko_tui.ovn.addresses import canonical_text, split_list
 from ko_tui.ovn.object_ref import ObjectRef
 
 
@@ -69,7 +69,7 @@ class Service(TypedObject, frozen=True):
     def cluster_ips(self) -> list[str]:
         """Its cluster IPs; none for a headless Service."""
         addresses = self.spec.cluster_ips or [self.spec.cluster_ip]
-        return [address for address in addresses if address not in ("", "None")]
+        return [canonical_text(address) for address in addresses if address not in ("", "None")]
 
     @property
     def rule_vips(self) -> list[str]:
@@ -88,7 +88,7 @@ class Service(TypedObject, frozen=True):
 
     @property
     def load_balancer_ips(self) -> list[str]:
-        return [entry.ip for entry in self.status.load_balancer.ingress if entry.ip]
+        return [canonical_text(entry.ip) for entry in self.status.load_balancer.ingress if entry.ip]
 
     @property
     def ports(self) -> list[ServicePort]:

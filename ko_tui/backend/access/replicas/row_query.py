@@ -14,6 +14,7 @@ from msgspec import Struct
 from ko_tui.backend.access.replicas.databases import SCHEMA, SOCKETS, DatabaseName
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.query import UUID
 from ko_tui.ovn.ovsdb.rows import Row, value
 from ko_tui.util.decoders import json_decoder
@@ -101,10 +102,11 @@ def query_error(query: RowQuery, reason: str) -> QueryFailedError:
 
 
 def _rows(query: RowQuery, result: _Result) -> list[Row]:
-    return [
-        interned({name: value(row[name]) for name in query.columns or sorted(row.keys() - {"_version"})})
+    rows = (
+        {name: value(row[name]) for name in query.columns or sorted(row.keys() - {"_version"})}
         for row in result.rows
-    ]
+    )
+    return [interned(canonical_row(query.table, row)) for row in rows]
 
 
 def _clause(condition: str, table: str) -> list[Any]:

@@ -26,6 +26,7 @@ from ko_tui.backend.access.replicas.row_query import (
 from ko_tui.backend.access.replicas.write_watch import WriteWatch
 from ko_tui.backend.access.source import ExecInterruptedError, ForbiddenError
 from ko_tui.errors import UsageError
+from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.sharing import interned
@@ -109,7 +110,9 @@ def _read_copy(
                 if cluster.has_saved_databases:
                     raise
                 raise query_error(query, error.what) from None
-            known[query] = rows if query.table == "Logical_Flow" else list(map(interned, rows))
+            if query.table != "Logical_Flow":
+                rows = [interned(canonical_row(query.table, row)) for row in rows]
+            known[query] = rows
         answers[query] = Cached(known[query], replica.taken_at - replica.value.delay)
     return answers
 

@@ -12,6 +12,7 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.long_running import LongCommand, describe_failure, long_command, run_long
+from ko_tui.backend.access.cluster.pods import rbac_command
 from ko_tui.backend.access.cluster.runner import kubectl_line
 from ko_tui.backend.access.source import Cancel, ForbiddenError, PodRef
 from ko_tui.backend.commands.capture.decode import EndpointPacket, decode
@@ -210,8 +211,9 @@ def run_tcpdump(
             raise
         raise CaptureFailed(
             tr(
-                "The read-only profile does not allow captures. Apply deploy/rbac-capture.yaml "
-                "(ko-tui rbac --capture), and move the user to its group."
+                "The read-only profile does not allow captures. Apply the output of {command}, "
+                "and move the user to its group.",
+                command=rbac_command("capture", cluster.namespace, cluster.central_namespace),
             )
         ) from error
     if reason := describe_failure(run):

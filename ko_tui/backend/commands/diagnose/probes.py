@@ -24,6 +24,7 @@ from ko_tui.backend.model.finding import Finding, OnFindings, OnText, Report, Se
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import ip_field
 from ko_tui.util.files import fill_manifests
 
 TCP_PORT = 8100  # the ports that kubectl-ko uses
@@ -157,7 +158,7 @@ def create_targets(
     """Create the objects of a plan. An error becomes a check, unless the run was cancelled."""
     targets = ProbeTargets()
     try:
-        node_ips = [ip for node in cluster.source.list(NODES).items for ip in Node(node).internal_ips]
+        node_ips = [Node(node).internal_ips for node in cluster.source.list(NODES).items]
         service, servers = probe_manifests(objects, plan)
         _add_node_ports(targets, Service(objects.create(SERVICES, service)), node_ips)
         if plan.scope == "subnet":
@@ -175,10 +176,12 @@ def create_targets(
     return targets
 
 
-def _add_node_ports(targets: ProbeTargets, service: Service, node_ips: Sequence[str]) -> None:
+def _add_node_ports(targets: ProbeTargets, service: Service, node_ips: Sequence[Sequence[str]]) -> None:
+    """Add the addresses of each node. A NodePort is open only in the IP families of its Service."""
+    families = set(map(ip_field, service.cluster_ips)) or {"ip4", "ip6"}
     port = service.ports[0].node_port if service.ports else 0
     tried = node_ips[:MAX_TARGET_NODES]
-    targets.addresses += [f"tcp-{ip}-{port}" for ip in tried]
+    targets.addresses += [f"tcp-{ip}-{port}" for ips in tried for ip in ips if ip_field(ip) in families]
     facts = {"port": port, "tried": len(tried), "nodes": len(node_ips)}
     if len(tried) == len(node_ips):
         targets.checks.append(_creation_check(Severity.OK, tr("port {port} on every node", **facts), **facts))

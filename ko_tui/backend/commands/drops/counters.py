@@ -129,6 +129,7 @@ class DropReport(Struct, frozen=True):
     left_out: Sequence[str] = ()
     tried_at: Mapping[str, float] = field(default_factory=dict)  # node -> its last turn, by clock.now()
     faults: Sequence[Finding] = ()  # that lose packets without a counter
+    size_checks: Sequence[RuleDrops] = ()  # they also count delivered packets
 
     @property
     def nodes_read(self) -> int:
@@ -214,9 +215,11 @@ def read_drop_counters(
     rules = RuleResolver(cluster)
     rules_error = _load_rules(rules, counters)
     rows = [row for node in counters for row in _node_drops(node, counters[node], earlier.get(node), rules)]
+    drops, size_checks = _split_size_checks(rows)
     return DropReport(
         taken_at,
-        sorted(_with_earlier_rows(rows, before, left_out), key=hottest_first),
+        sorted(_with_earlier_rows(drops, before, left_out), key=hottest_first),
+        size_checks=size_checks,
         nodes=len(nodes),
         failed=failed,
         seconds=taken_at - previous.taken_at if previous else None,
@@ -230,6 +233,14 @@ def read_drop_counters(
             *(fault for fault in before.faults if fault.object in left_out),
         ],
     )
+
+
+def _split_size_checks(rows: Sequence[RuleDrops]) -> tuple[list[RuleDrops], list[RuleDrops]]:
+    """Return the drops, and the rules for large packets.
+
+    After ``check_pkt_larger``, Open vSwitch 3.1 and 3.5 count each packet in the flows of both outcomes.
+    """
+    return [row for row in rows if row.reason != "too_big"], [row for row in rows if row.reason == "too_big"]
 
 
 def _with_earlier_rows(

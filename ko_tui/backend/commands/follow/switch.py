@@ -95,7 +95,8 @@ def _candidate_drops(leg: Leg, evidence: LossEvidence) -> Sequence[RuleDrops]:
             report = read_drop_counters(
                 evidence.cluster, evidence.switches, only={node}, cancel=evidence.cancel
             )
-            if candidates := [drops for drops in report.rows if _may_have_dropped(leg, drops, evidence)]:
+            rows = (*report.rows, *report.size_checks)
+            if candidates := [drops for drops in rows if _may_have_dropped(leg, drops, evidence)]:
                 return candidates
         if evidence.cancel.wait(COUNTER_DELAY_SECONDS):
             break

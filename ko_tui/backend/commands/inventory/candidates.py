@@ -49,7 +49,7 @@ def _nics_by_port(cluster: Cluster, addresses: Collection[str]) -> list[Endpoint
         if (
             port.type == "patch"
             or port.is_router_port
-            or set(addresses).isdisjoint((port.mac.lower(), *port.addresses))
+            or set(addresses).isdisjoint((port.mac, *port.addresses))
         ):
             continue
         nic = endpoint_of_port(cluster, port.name)

@@ -244,9 +244,9 @@ def _ports(cluster: Cluster, address: str, problems: list[str]) -> list[Owner]:
         problems.append(f"Port_Binding: {error.what}")
         return []
     return [
-        Owner("port", "Logical_Switch_Port", "", port.name, tuple(port.addresses), port.mac.lower())
+        Owner("port", "Logical_Switch_Port", "", port.name, tuple(port.addresses), port.mac)
         for port in ports
-        if not port.type and address in (port.mac.lower(), *port.addresses)
+        if not port.type and address in (port.mac, *port.addresses)
     ]
 
 

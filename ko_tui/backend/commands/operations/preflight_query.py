@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.audit import audit_path
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import rbac_command
 from ko_tui.backend.access.guard.permissions import PermissionCheck, check_permissions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
@@ -75,18 +76,18 @@ class Preflight(Query[PreflightResult], frozen=True):
             info.server,
             namespace,
             ok=ok,
-            findings=list(_findings(rows)),
+            findings=list(_findings(rows, rbac_command("read-only", namespace, central))),
         )
 
 
-def _findings(rows: Sequence[PermissionRow]) -> Iterator[Finding]:
+def _findings(rows: Sequence[PermissionRow], command: str) -> Iterator[Finding]:
     """Yield the permissions for reading that are denied, and those that could not be checked."""
     if denied := [row.permission for row in rows if row.needed and row.allowed is False]:
         yield Finding(
             Severity.CRITICAL,
             "preflight.denied",
             tr("Some checks cannot run. Missing permissions: {names}", names=", ".join(denied)),
-            next_step=tr("Ask an administrator to apply the output of: ko-tui rbac --read-only"),
+            next_step=tr("Ask an administrator to apply the output of: {command}", command=command),
             facts={"permissions": denied},
         )
     if unknown := [row.permission for row in rows if row.needed and row.allowed is None]:

@@ -7,11 +7,13 @@ from textwrap import TextWrapper
 from typing import Annotated, ClassVar
 
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.access.guard.check import read_only_commands
 from ko_tui.backend.access.guard.rbac import Profile, rbac_yaml
 from ko_tui.backend.access.guard.tables import FIXED, PINGER, PINGER_OPTIONS
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, TextResult, option
+from ko_tui.i18n import tr
 
 _INDENT = "    "
 
@@ -41,7 +43,14 @@ class Rbac(Query[TextResult], frozen=True):
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> TextResult:
         if self.explain:
             return TextResult("".join(f"{line}\n" for line in _allow_list()), ok=True)
-        namespace = options.kube_ovn_namespace or "kube-system"
+        namespace = options.kube_ovn_namespace or DEFAULT_NAMESPACE
+        if not options.kube_ovn_namespace:
+            frontend.note(
+                tr(
+                    "These roles are for Kube-OVN in {namespace}. For another namespace, add --kube-ovn-namespace.",
+                    namespace=namespace,
+                )
+            )
         return TextResult(
             rbac_yaml(
                 self.profile,

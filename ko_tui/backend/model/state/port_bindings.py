@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from math import inf
@@ -16,7 +15,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.backend.access.replicas.row_reader import is_local
 from ko_tui.errors import KoError
-from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.addresses import canonical_port_entry, canonical_text, in_networks, packed
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row, many
 
@@ -316,7 +315,7 @@ def _binding(row: Row, newer_addresses: Mapping[str, tuple[str, ...]]) -> PortBi
         datapath=intern(row["datapath"] or ""),
         bound=bool(chassis),
         addresses=newer_addresses.get(name) or _ip_addresses(entries),
-        mac=intern(macs[0].lower()) if macs else "",
+        mac=intern(canonical_port_entry(macs[0])) if macs else "",
         parent=row["virtual_parent"] or "",
         chassis=intern(chassis[0]) if chassis else "",
         copied_to=chassis[1:],
@@ -365,10 +364,4 @@ def _ip_addresses(entries: Sequence[object]) -> tuple[str, ...]:
 
 def _canonical(text: str) -> str:
     """Return an IP address in its canonical form, with any prefix length; "" for other text."""
-    address, slash, length = text.partition("/")
-    family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    try:
-        packed = socket.inet_pton(family, address)
-    except (OSError, ValueError):
-        return ""
-    return text if family == socket.AF_INET else f"{socket.inet_ntop(family, packed)}{slash}{length}"
+    return canonical_text(text) if packed(text.partition("/")[0]) else ""

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.packet import split_port
 from ko_tui.util.regex import regex
@@ -18,7 +19,7 @@ _BACKENDS = regex(r"\bbackends=([^;)]+)")
 def load_balancer_backends(trace: Trace) -> Sequence[str]:
     """Return the backends of the first load balancer in a trace."""
     backends = next(filter(None, map(_BACKENDS.search, trace.actions)), None)
-    return backends[1].split(",") if backends else []
+    return canonical_text(backends[1]).split(",") if backends else []
 
 
 def host_of(endpoint: str) -> str:

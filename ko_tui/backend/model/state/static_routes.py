@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.catalog import text_for
 from ko_tui.ovn.address_columns import is_route_hop
-from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_network, parse_networks
+from ko_tui.ovn.addresses import canonical_text, in_networks, is_plain_address, parse_network, parse_networks
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
 
@@ -60,7 +60,7 @@ class UnusedRoute(NamedTuple):
         """Return whether it applies to a packet from ``src`` to ``dst``. Of a policy, only the addresses count."""
         terms = [(self.by, self.prefix)]
         if self.why == "policy":
-            terms = re.findall(r"ip[46]\.(src|dst) == ([\da-f.:/]+)", self.prefix)
+            terms = re.findall(r"ip[46]\.(src|dst) == ([\da-f.:/]+)", canonical_text(self.prefix))
         return bool(terms) and all(
             in_networks(addresses[side], prefix) for side, prefix in terms if side in addresses
         )

@@ -16,7 +16,7 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import Cancel, NotInSnapshotError
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import split_addresses
+from ko_tui.ovn.addresses import canonical_text, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.util.regex import regex
 
@@ -190,7 +190,7 @@ def _switch_port(interface: Row) -> SwitchPort:
         number=number if isinstance(number, int) else -1,
         kind=str(interface["type"] or ""),
         lsp=str(external_ids.get("iface-id", "")),
-        remote=str((interface["options"] or {}).get("remote_ip", "")),
+        remote=canonical_text(str((interface["options"] or {}).get("remote_ip", ""))),
         error=str(interface["error"] or ""),
         netns=str(external_ids.get("pod_netns", "")),
         # Open vSwitch cannot see the state of an internal interface that was moved into a pod.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Self
 
 from msgspec import Struct
@@ -26,8 +26,9 @@ from ko_tui.backend.network.control_plane.central import (
 from ko_tui.backend.network.control_plane.raft_state import are_all_down, clustered, leads
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.network.control_plane.workloads import is_central_stopped
-from ko_tui.backend.network.services.backends import backends_in, slices_of
+from ko_tui.backend.network.services.backends import Backend, backends_in, slices_of
 from ko_tui.i18n import N_, join, plural
+from ko_tui.ovn.addresses import in_family
 
 _DATABASE_SERVICES: dict[str, DatabaseName] = {"ovn-nb": "nb", "ovn-sb": "sb"}
 _LABEL_DELAY = 10.0  # a leader steps down before it compacts its log, and the labels are written every 5 s
@@ -35,7 +36,7 @@ _LABEL_SUFFIX = "-leader"  # the Service ovn-nb selects the label ovn-nb-leader
 
 
 class LeaderEndpoint(Struct, frozen=True):
-    """The ready addresses of ovn-nb, ovn-sb or ovn-northd: the Services that point to a leader."""
+    """One address of each ready endpoint of ovn-nb, ovn-sb or ovn-northd: the Services that point to a leader."""
 
     service: str
     addresses: tuple[str, ...]
@@ -156,9 +157,14 @@ def leader_endpoints(model: Model) -> Sequence[LeaderEndpoint]:
     endpoints = []
     for service in LEADER_SERVICES:
         if slices := slices_of(items, service):
-            ready = {backend.address for backend in backends_in(slices) if backend.ready}
-            endpoints.append(LeaderEndpoint(service, tuple(sorted(ready))))
+            endpoints.append(LeaderEndpoint(service, _ready_addresses(backends_in(slices))))
     return endpoints
+
+
+def _ready_addresses(backends: Iterable[Backend]) -> tuple[str, ...]:
+    """Return the addresses of the IP family that has the most. A dual-stack Service lists each pod in both."""
+    ready = sorted({backend.address for backend in backends if backend.ready and backend.is_first_address})
+    return max((in_family(ready, family) for family in (4, 6)), key=len)
 
 
 @Central.check

@@ -32,7 +32,7 @@ from ko_tui.backend.network.subnets.rows.unowned import TRANSIT_SWITCH_KEY
 from ko_tui.backend.network.writers.egress_gateways import egress_group_name
 from ko_tui.backend.network.writers.topology_rows import ROUTE, ROUTER_PORT, SWITCH, SWITCH_PORT
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.addresses import split_addresses
+from ko_tui.ovn.addresses import canonical_text, split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 
@@ -94,7 +94,7 @@ def _addresses(pod: Pod) -> set[str]:
 @ObjectRows.check_kinds(VpcNatGateway)
 def check_nat_gateway(model: Model, _: Subject, gateway: VpcNatGateway) -> Iterator[Difference]:
     """Yield a running pod of a VpcNatGateway that lacks the address to which the Vpc's routes lead."""
-    address = gateway.spec.lan_ip
+    address = canonical_text(gateway.spec.lan_ip)
     if not address:
         return
     for key in model.lookup(_NAT_GATEWAY_PODS, gateway.name):

@@ -16,7 +16,7 @@ from ko_tui.backend.network.gateways.routes import ROUTES
 from ko_tui.backend.network.gateways.subnet_gateways import is_in_service
 from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus
 from ko_tui.i18n import N_
-from ko_tui.ovn.addresses import in_networks, parse_address
+from ko_tui.ovn.addresses import canonical_text, in_networks, parse_address
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 
@@ -54,7 +54,7 @@ def _vips_without_policy(model: Model) -> list[str]:
         vips.update(address for address in extra if parse_address(address))
     if vips:
         for address_set in read("sb", "Address_Set", ("addresses",)).value:
-            vips.difference_update(many(address_set["addresses"]))
+            vips.difference_update(map(canonical_text, many(address_set["addresses"])))
     return sorted(vips)
 
 

@@ -25,6 +25,7 @@ from ko_tui.backend.model.nodes import TIMEOUT, all_node_names, controller_statu
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.state.clock import cluster_now, seconds_since
+from ko_tui.backend.model.state.cni_log import cni_messages
 from ko_tui.backend.model.state.daemon_logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import KoError, PolicyRefusal
@@ -35,6 +36,7 @@ from ko_tui.util.escaping import utc_time
 RECENT_SECONDS = 600.0  # a message that was last logged before that is only a note
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
 MIN_REPEATS = 3
+MIN_SPAN_SECONDS = 1.5  # lines that are closer are one event, and only a note
 LOG_AGE = 30.0  # seconds for which a log is cached
 _VSWITCHD_LOG = "/var/log/openvswitch/ovs-vswitchd.log"  # it is not in the log of any container
 
@@ -117,8 +119,10 @@ def _read_messages(cluster: Cluster, node: str) -> list[LogMessage]:
     starts = {
         daemon: max(since, _ready_since(cluster, node, daemon)) for daemon in {line.daemon for line in lines}
     }
+    lines = [line for line in lines if seconds and line.time >= starts[line.daemon]]
+    of_ovn = (line.message() for line in lines if line.daemon != CNI)
     return group_messages(
-        filter(None, (line.message() for line in lines if seconds and line.time >= starts[line.daemon]))
+        [*filter(None, of_ovn), *cni_messages(line for line in lines if line.daemon == CNI)]
     )
 
 
@@ -164,7 +168,9 @@ def _continues(cluster: Cluster, message: LogMessage) -> bool:
         first, last = (seconds_since(cluster, f"{time[:19]}Z") for time in (message.first, message.last))
     except ValueError:
         return False
-    return last < min(RECENT_SECONDS, max(QUIET_SECONDS, 2 * (first - last)))
+    return first - last >= MIN_SPAN_SECONDS and last < min(
+        RECENT_SECONDS, max(QUIET_SECONDS, 2 * (first - last))
+    )
 
 
 def _advice(node: str, message: LogMessage) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.pods import (
+    assigned_addresses,
     has_own_routes,
     has_route,
     lacks_default_route,
@@ -75,19 +76,19 @@ def check_inside(model: Model, nic: Nic) -> Iterator[Problem]:
     """Check the addresses of the NIC, and then the default route, which goes with them."""
     if not may_enter(model, nic.endpoint):
         return
-    problems = list(dict.fromkeys(_address_problems(nic, pod_links(model, nic.endpoint))))
+    problems = list(dict.fromkeys(_address_problems(model, nic, pod_links(model, nic.endpoint))))
     if not problems and lacks_default_route(model, nic.endpoint) and not has_own_routes(model, nic.endpoint):
         problems.append(NoDefaultRoute(nic))
     if problems and uses_host_kernel(model, nic.endpoint):
         yield from problems
 
 
-def _address_problems(nic: Nic, links: Sequence[Link]) -> Iterator[Problem]:
+def _address_problems(model: Model, nic: Nic, links: Sequence[Link]) -> Iterator[Problem]:
     devices = devices_by_address(links)
     mac = nic.endpoint.mac
     for address in map(parse_address, filter(is_address, nic.endpoint.ips)):
         link = devices.get(address)
-        if link is None:
+        if link is None and str(address) in assigned_addresses(model, nic.endpoint):
             yield AddressRemoved(nic, str(address))
-        elif link.mac and mac and link.mac != mac:
+        elif link and link.mac and mac and link.mac != mac:
             yield MacChanged(nic, link.name, link.mac, mac)

@@ -42,7 +42,7 @@ from ko_tui.backend.network.writers.ports import (
     subnet_ports,
 )
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import parse_networks
+from ko_tui.ovn.addresses import canonical_networks, canonical_port_entry, in_networks, parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import MAC
@@ -136,7 +136,7 @@ class _PodPort:
     def _is_annotation_edited(self, addresses: Sequence[str]) -> bool:
         """Return whether the port has the addresses that the kubelet reports for the pod, and the annotation others."""
         ips = set(self._pod.ips) if self._nic.provider == DEFAULT_PROVIDER else set()
-        return bool(ips) and ips.isdisjoint(self._nic.ips) and ips <= _words(addresses)
+        return bool(ips) and ips.isdisjoint(self._nic.ips) and ips <= _hosts(addresses)
 
     def _port_security(self, actual: Sequence[str]) -> Iterator[Difference]:
         expected = port_security(self._pod, self._nic)
@@ -144,11 +144,11 @@ class _PodPort:
             return
         needed = _words(expected or port_addresses(self._pod, self._nic)[:1])
         needed = {word for word in needed if MAC.fullmatch(word) or parse_networks(word)}
-        allowed = _words(actual)
+        allowed = set(map(_secured, _words(actual)))
         values = wrong_values("port_security", expected, actual)
-        if actual and not needed <= allowed:
+        if actual and not all(in_networks(word, ",".join(allowed)) for word in needed - allowed):
             yield self._difference(WrongPortSecurity, **values)
-        elif expected and (not actual or (allowed > needed and not self._pod.ovn_annotation("aaps"))):
+        elif expected and (not actual or (allowed - needed and not self._pod.ovn_annotation("aaps"))):
             yield self._difference(NoPortSecurity, **values)
 
     def _dhcp_options(self, subnet: SubnetPorts) -> Iterator[Difference]:
@@ -234,11 +234,22 @@ class _PodPort:
 
 def has_addresses(actual: Sequence[str], expected: str) -> bool:
     """Return whether the column ``addresses`` has one entry with this MAC and these IP addresses, in any order."""
-    return expected in actual or _words(actual) - {ANY_MAC} == _words([expected])
+    return expected in actual or _hosts(actual) - {ANY_MAC} == _hosts([canonical_port_entry(expected)])
+
+
+def _hosts(entries: Iterable[str]) -> set[str]:
+    """Return the addresses of a port without their prefix lengths."""
+    return {word.partition("/")[0] for word in _words(entries)}
+
+
+def _secured(word: str) -> str:
+    """Return what a word of ``port_security`` allows: a whole network only if it has no host bits (ovn-nb(5))."""
+    address = word.partition("/")[0]
+    return word if canonical_networks(word).startswith(f"{address}/") else address
 
 
 def _words(entries: Iterable[str]) -> set[str]:
-    return set(" ".join(entries).lower().split())
+    return set(" ".join(entries).split())
 
 
 def wrong_values(column: str, expected: Iterable[str], actual: Iterable[str]) -> dict[str, Any]:

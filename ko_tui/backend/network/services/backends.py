@@ -12,6 +12,7 @@ from msgspec import Struct, ValidationError
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.decoders import convert_without_nulls
 
@@ -95,7 +96,7 @@ def backends_in(slices: Iterable[KubeObject]) -> Iterator[Backend]:
             target = entry.target_ref
             is_pod = target.kind == "Pod" and target.name
             pod = f"{target.namespace or item.namespace}/{target.name}" if is_pod else ""
-            for index, address in enumerate(filter(None, entry.addresses)):
+            for index, address in enumerate(map(canonical_text, filter(None, entry.addresses))):
                 yield Backend(address, ports, pod, entry.node_name, entry.conditions, index == 0)
 
 
@@ -107,7 +108,7 @@ def _decode(item: KubeObject) -> _Slice:
         raise UnreadError(reason, is_error=True) from None
 
 
-def proxy_backends(backends: Iterable[Backend], port_name: str, family: int = 0) -> list[Backend]:
+def proxy_backends(backends: Iterable[Backend], port_name: str, family: int) -> list[Backend]:
     """Return the backends that kube-proxy uses for a port of a Service. ``family`` is 4, 6, or 0 for both."""
     usable = [
         backend

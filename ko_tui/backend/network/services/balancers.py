@@ -21,6 +21,7 @@ from ko_tui.backend.network.subnets.rows.keys import attached_balancers, switche
 from ko_tui.backend.network.writers.load_balancers import BALANCER, has_affinity, protocol_of, shared_names
 from ko_tui.backend.network.writers.services import ServiceVip
 from ko_tui.backend.network.writers.topology_rows import SWITCH
+from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import split_port
 
@@ -42,7 +43,7 @@ def _vip_entries(row: Row) -> Iterator[tuple[tuple[str, str], WrittenVip]]:
 
 
 def _variable_entries(row: Row) -> Iterator[tuple[str, str]]:
-    return ((value.strip("[]"), name) for name, value in row["variables"].items())
+    return ((canonical_text(value.strip("[]")), name) for name, value in row["variables"].items())
 
 
 _VIPS = Index(BALANCER, _vip_entries, ("name", "vips", "protocol", "options", "selection_fields"))

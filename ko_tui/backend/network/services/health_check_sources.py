@@ -52,6 +52,6 @@ def check_sources(model: Model, subject: ObjectSubject, subnet: Subnet) -> Itera
         address = str(monitor["src_ip"])
         mac = str(monitor["src_mac"])
         backend = binding(model, str(monitor["logical_port"])) if address in addresses else None
-        if backend and backend.datapath == peer.datapath and gateway.mac != mac.lower():
+        if backend and backend.datapath == peer.datapath and gateway.mac != mac:
             addresses.remove(address)
             yield GatewayInHealthCheck(subject, address, str(monitor["ip"]), mac, name, gateway.mac)

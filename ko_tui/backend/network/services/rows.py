@@ -45,6 +45,7 @@ from ko_tui.backend.network.writers.service_backends import listed_backends
 from ko_tui.backend.network.writers.services import ServiceVip, owned_addresses, service_vips
 from ko_tui.backend.network.writers.topology_rows import SWITCH
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import split_port, with_port
@@ -201,7 +202,7 @@ def _compare_vip(
             yield _difference(service, entry, name, "affinity", "different", seen)
         if VARIABLE not in backends:
             yield from _compare_backends(service, entry, name, set(filter(None, backends.split(","))))
-    internal = (*service.cluster_ips, service.ovn_annotation("switch_lb_vip"))
+    internal = (*service.cluster_ips, canonical_text(service.ovn_annotation("switch_lb_vip")))
     if not entry.targets or host_of(entry.vip) not in internal:  # an external address may be only on a router
         return
     for switch in unserved_switches(model, service.ovn_annotation("vpc"), written):

@@ -36,7 +36,7 @@ from ko_tui.backend.network.writers.reconciliation import Reconciliation, reconc
 from ko_tui.backend.network.writers.service_backends import BalancerTarget, service_backends
 from ko_tui.backend.network.writers.topology_rows import of_family
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import ip_field, merge_lists
+from ko_tui.ovn.addresses import canonical_text, ip_field, merge_lists
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import with_port
 
@@ -229,7 +229,7 @@ def service_vips(
     """Yield each address and port of a Service. Those without targets are in no load balancer."""
     addresses = service.rule_vips or [*service.cluster_ips, *_balanced_outside(work, service)]
     if vip := service.ovn_annotation("switch_lb_vip"):
-        addresses = [vip]  # the controller does not split this one
+        addresses = [canonical_text(vip)]  # the controller does not split this one
     for port in service.ports:
         for address in addresses:
             yield ServiceVip(

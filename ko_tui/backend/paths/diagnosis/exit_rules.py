@@ -139,34 +139,41 @@ def _external_router_port(trace: TracedPacket, model: Model) -> tuple[str, str]:
 
 
 def hidden_behind_nodes(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report a packet that leaves to a physical network for a pod that is hidden there by natOutgoing."""
+    """Report a packet that leaves to a physical network for an overlay pod. The routes there cannot be read."""
     source = trace.source
     if not trace.goes_to_physical_network or trace.destination.vpc not in ("", source.vpc):
         return None
     address = trace.last_address()
-    if not address or leaves_untranslated(trace, model):
+    if not address:
         return None
     for subnet in model.objects(Subnet):
         if subnet.vpc == source.vpc and _is_hidden(subnet) and in_networks(address, subnet.spec.cidr_block):
-            return verdict_finding(
-                "behind_nodes",
-                Verdict.DROPPED,
-                tr(
-                    "The physical network has no route to {address}: overlay subnet {subnet} has natOutgoing, so its "
-                    "pods are hidden there.",
-                    address=address,
-                    subnet=subnet.name,
-                ),
-                tr(
-                    "Connect the two subnets: set u2oInterconnection: true in subnet {switch}.",
-                    switch=source.switch,
-                ),
-            )
+            return _needs_route(trace, subnet, address)
     return None
 
 
+def _needs_route(trace: TracedPacket, subnet: Subnet, address: str) -> Finding:
+    network = next(cidr for cidr in subnet.cidrs if in_networks(address, cidr))
+    return verdict_finding(
+        "behind_nodes",
+        Verdict.UNKNOWN,
+        tr(
+            "Leaves OVN for {address} in overlay subnet {subnet}. It arrives only if the physical network routes "
+            "{network} to a node, which was not checked.",
+            address=address,
+            subnet=subnet.name,
+            network=network,
+        ),
+        tr(
+            "Check that the physical gateway has that route. If not, add it, or set u2oInterconnection: true in "
+            "subnet {switch}.",
+            switch=trace.source.switch,
+        ),
+    )
+
+
 def _is_hidden(subnet: Subnet) -> bool:
-    """Return whether routers outside have no route to a subnet: it is a masqueraded overlay without BGP."""
+    """Return whether routers outside often have no route to a subnet: it is a masqueraded overlay without BGP."""
     return subnet.spec.nat_outgoing and not subnet.spec.vlan and not subnet.ovn_annotation("bgp")
 
 

@@ -78,7 +78,6 @@ RULES: tuple[DiagnosisRule, ...] = (
     node_rules.no_physical_network,
     exit_rules.no_gateway_node,
     service_rules.balanced_for_outside_only,
-    exit_rules.hidden_behind_nodes,
     service_rules.port_not_served,
     install_rules.to_proxy,
     service_rules.without_endpoints,
@@ -98,6 +97,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     route_rules.learned_route,
     # OVN passes it on, and something else decides.
     exit_rules.leaves_untranslated,
+    exit_rules.hidden_behind_nodes,
     endpoint_rules.reply,
     service_rules.from_node,
     service_rules.ping,

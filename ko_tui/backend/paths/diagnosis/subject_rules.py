@@ -14,7 +14,7 @@ from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nat import floating_ips
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import known_bindings, known_receiver, nic_of_port
+from ko_tui.backend.model.ports import known_bindings, known_receiver, nic_of_port, with_own_addresses
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -108,7 +108,7 @@ def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:
     receiver = trace.destination
     if receiver.kind == "service" or trace.reason in ("receiver_disabled", "resolve"):
         receiver = known_receiver(model, receiver, trace.unresolved_hop or trace.last_address())
-    nics = {nic.lsp: nic for nic in (_sender(trace, model), receiver) if needs_port(nic)}
+    nics = {end.lsp: with_own_addresses(model, end) for end in (trace.source, receiver) if needs_port(end)}
     names = [
         *nics,
         *_receivers(trace),
@@ -126,15 +126,6 @@ def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:
             for owner in known_bindings(model).owners(port, address)
         }
         yield from map(Port.named, sorted(owners.difference(names)))
-
-
-def _sender(trace: TracedPacket, model: Model) -> Endpoint:
-    """Return the sending NIC with its own addresses. A gateway or a node forwards packets with those of others."""
-    source = trace.source
-    port = known_bindings(model).ports.get(source.lsp)
-    if port and needs_port(source) and set(source.ips).isdisjoint(port.addresses):
-        return _nic_of(source.lsp, model) or source
-    return source
 
 
 def _nic_of(name: str, model: Model) -> Endpoint | None:

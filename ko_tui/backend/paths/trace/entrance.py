@@ -29,19 +29,21 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     NotInSnapshotError,
 )
-from ko_tui.backend.model.names.lookup import NotTraceableError
+from ko_tui.backend.model.names.lookup import NotTraceableError, owner_of_address
+from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_address, read_nat_rules
 from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.diagnosis.gateway_rules import missing_address_advice, missing_rule_advice
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.sender_port import NoLocalEndpointError
+from ko_tui.backend.paths.trace.sender_port import NoLocalEndpointError, no_common_family
 from ko_tui.i18n import plural, tr
+from ko_tui.ovn.addresses import in_family, in_networks, split_list
 from ko_tui.ovn.linux.netfilter import translating_rule
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
-from ko_tui.ovn.packet import split_port, with_port
+from ko_tui.ovn.packet import PORT_PROTOCOLS, split_port, with_port
 
 CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
 
@@ -75,7 +77,8 @@ class _EntranceSearch:
         self.request = request
         self.client = client
         self.destination = destination
-        self.targets = {ip for ip in destination.ips if (":" in ip) == (":" in client.ips[0])}
+        self.family = 6 if ":" in client.ips[0] else 4
+        self.targets = set(in_family(destination.ips, self.family))
         self.bindings = port_bindings(cluster)
         self.forbidden: ForbiddenError | None = None  # why the addresses of NAT gateways are not known
 
@@ -89,12 +92,15 @@ class _EntranceSearch:
     def _no_entrance(self) -> NotTraceableError:
         port = self.request.dst_port
         key = self.destination.key
+        if not self.targets:
+            return no_common_family(self.destination)
         nodes = map(node_endpoint, self.cluster.objects(NODES))
         if port and any(self.targets.intersection(node.ips) for node in nodes):
             protocol = self.request.protocol.upper()
             return NotTraceableError(
                 tr(
-                    "No Service has NodePort {port} for {protocol} with a ready endpoint.",
+                    "No Service has NodePort {port} for {protocol} with a ready IPv{family} endpoint.",
+                    family=self.family,
                     port=port,
                     protocol=protocol,
                 ),
@@ -103,7 +109,7 @@ class _EntranceSearch:
         is_rule = self.destination.kind == "service" and self.destination.name.startswith(
             RouterLBRule.service_prefix
         )
-        if is_rule and self.targets:
+        if is_rule:
             address = min(self.targets)
             return NotTraceableError(
                 tr("No router with an external port has a load balancer for {address}.", address=address),
@@ -112,6 +118,8 @@ class _EntranceSearch:
                     command=self.cluster.options.command_line("why", address),
                 ),
             )
+        if error := self._needs_route():
+            return error
         if self.destination.kind == "address":
             return NotTraceableError(
                 tr("{key} is not an external address of this cluster.", key=key),
@@ -122,6 +130,28 @@ class _EntranceSearch:
         return NotTraceableError(
             tr("{key} cannot be reached from outside: it has no external address.", key=key),
             tr("Give it an EIP, or a Service of type LoadBalancer or NodePort."),
+        )
+
+    def _needs_route(self) -> NotTraceableError | None:
+        """Return the error for a pod of the default VPC. Nodes forward its packets if a router sends them there."""
+        address = min(self.targets)
+        pod = self.destination if self.destination.lsp else owner_of_address(self.cluster, address, "")
+        if pod is None or pod.kind == "node" or pod.vpc != controller_flags(self.cluster).cluster_router:
+            return None
+        request = replace(
+            self.request, source=f"node/{pod.node}", destination=address, src_ip=self.client.ips[0]
+        )
+        return NotTraceableError(
+            tr(
+                "{key} has no external address. It is reached only if the physical network routes {network} to a "
+                "node, which was not checked.",
+                key=pod.key,
+                network=next(iter(in_family(split_list(pod.cidr), self.family)), address),
+            ),
+            tr(
+                "Use an EIP, a LoadBalancer or a NodePort. If that route exists, trace from the node: {command}",
+                command=self.cluster.options.command_line("trace", request.line()),
+            ),
         )
 
     def _client_at(self, localnet: str) -> Endpoint:
@@ -140,15 +170,16 @@ class _EntranceSearch:
     def _by_routers(self) -> Iterator[Entrance]:
         """Yield the entrances to addresses that a router with an external port translates or load-balances."""
         nat_rules = self._rows("NAT", "type", "external_ip", "logical_ip", "external_mac")
-        router_ports = self._rows("Logical_Router_Port", "name", "mac")
+        router_ports = self._rows("Logical_Router_Port", "name", "mac", "networks")
         for router in self._rows("Logical_Router", "name", "ports", "nat", "load_balancer").values():
             ports = referenced_rows(router_ports, router["ports"])
-            port = next((port for port in ports if self.bindings.localnet_of(str(port["name"]))), None)
-            if port is None:
+            external = [port for port in ports if self.bindings.localnet_of(str(port["name"]))]
+            if not external:
                 continue
-            client = self._client_at(self.bindings.localnet_of(str(port["name"])))
             translated = self._translated(router, referenced_rows(nat_rules, router["nat"]))
             for address, why, mac in chain(translated, self._balanced(router)):
+                port = _port_for(address, external)
+                client = self._client_at(self.bindings.localnet_of(str(port["name"])))
                 yield Entrance(client, address, why, mac or str(port["mac"]))
 
     def _translated(self, router: Row, nat_rules: Sequence[Row]) -> Iterator[tuple[str, str, str]]:
@@ -240,13 +271,17 @@ class _EntranceSearch:
             backends=", ".join(rule.to),
         )
         return Entrance(
-            replace(pod_endpoints(pod)[0], ips=self.client.ips), internal, why, port=int(port or 0)
+            replace(pod_endpoints(pod)[0].nic_to([internal]), ips=self.client.ips),
+            internal,
+            why,
+            port=int(port or 0),
         )
 
     def _by_nodes(self) -> Iterator[Entrance]:
         """Yield the entrances by which kube-proxy forwards packets for a NodePort or an external address."""
         source = self.cluster.source
         nodes = {node.name: node_endpoint(node) for node in source.list(NODES).items if Node(node).is_ready}
+        nodes = {name: node for name, node in nodes.items() if node.ip(self.family)}
         if not nodes:
             return
         addressed = [name for name, node in nodes.items() if self.targets.intersection(node.ips)]
@@ -260,6 +295,8 @@ class _EntranceSearch:
         self, service: Service, port: ServicePort, nodes: Mapping[str, Endpoint], addressed: Sequence[str]
     ) -> Iterator[Entrance]:
         """Yield the entrances to a port of a Service. ``addressed`` are the nodes with the destination address."""
+        if self.request.protocol in PORT_PROTOCOLS and port.protocol.lower() != self.request.protocol:
+            return
         if addressed and port.node_port and port.node_port == self.request.dst_port:
             yield from self._through_node(service, port, nodes, addressed[0])
         elif self._is_requested(service, port):
@@ -268,7 +305,7 @@ class _EntranceSearch:
     def _is_requested(self, service: Service, port: ServicePort) -> bool:
         """Return whether the request is for an exposed port of a Service: by its external address, or by its name."""
         number = self.request.dst_port
-        external = service_endpoint(service.raw).outside
+        external = in_family(service_endpoint(service.raw).outside, self.family)
         if self.targets.intersection(external) and number == port.port:
             return True
         is_named = self.destination.key == f"svc/{service.key}" and number in (0, port.port)
@@ -279,16 +316,15 @@ class _EntranceSearch:
     ) -> Iterator[Entrance]:
         """Yield an entrance for each ready endpoint of a port, the requested one first. ``entry_node`` may be ""."""
         endpoints = proxy_backends(
-            backends_in(service_slices(self.cluster, service.namespace, service.name)), port.name
+            backends_in(service_slices(self.cluster, service.namespace, service.name)), port.name, self.family
         )
         node = nodes[entry_node or next(iter(nodes))]
-        family = 6 if ":" in self.client.ips[0] else 4
         if service.external_traffic_policy == "Local" and endpoints and all(end.node for end in endpoints):
             node = _node_with_local_endpoint(service, endpoints, nodes, entry_node)
             endpoints = [endpoint for endpoint in endpoints if endpoint.node == node.name]
             node = replace(node, ips=self.client.ips)  # kube-proxy keeps the client's address
         else:
-            node = replace(node, ips=(node.subnet_ip(family),))
+            node = replace(node, ips=(node.subnet_ip(self.family),))
         why = tr(
             "kube-proxy on {node} sends it to an endpoint of Service {service}.",
             node=node.name,
@@ -301,7 +337,7 @@ class _EntranceSearch:
                 endpoint.address,
                 why,
                 port=endpoint.ports[port.name],
-                dialled=self._dialled(service, port, nodes[node.name].ip(family)),
+                dialled=self._dialled(service, port, nodes[node.name].ip(self.family)),
             )
 
     def _dialled(self, service: Service, port: ServicePort, node_address: str) -> str:
@@ -309,7 +345,7 @@ class _EntranceSearch:
             return with_port(
                 next(ip for ip in self.destination.ips if ip in self.targets), self.request.dst_port
             )
-        external = service_endpoint(service.raw).outside
+        external = in_family(service_endpoint(service.raw).outside, self.family)
         return (
             with_port(node_address, port.node_port) if port.node_port else with_port(external[0], port.port)
         )
@@ -319,7 +355,7 @@ class _EntranceSearch:
         wanted = (self.request.dst_port, self.request.protocol.upper())
         dialled = with_port(next(ip for ip in node.ips if ip in self.targets), self.request.dst_port)
         for pod in map(Pod, self.cluster.objects(PODS, field_selector=f"spec.nodeName={node.name}")):
-            address = nics_of_pod(pod)[0].ip(6 if ":" in self.client.ips[0] else 4)
+            address = nics_of_pod(pod)[0].ip(self.family)
             if pod.host_network or not (pod.is_running and address):
                 continue
             for port in pod.ports:
@@ -328,6 +364,11 @@ class _EntranceSearch:
                     yield Entrance(
                         replace(node, ips=self.client.ips), address, why, port=port.port, dialled=dialled
                     )
+
+
+def _port_for(address: str, ports: Sequence[Row]) -> Row:
+    """Return the router port whose network has an address; the first one for an address that is routed there."""
+    return next((port for port in ports if in_networks(address, ",".join(many(port["networks"])))), ports[0])
 
 
 def _node_with_local_endpoint(

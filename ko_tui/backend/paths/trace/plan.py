@@ -44,7 +44,7 @@ from ko_tui.backend.paths.trace.model import FieldReason, InvalidAddressError, T
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.next_hop import ChosenMac, NoDestinationMacError, choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request
-from ko_tui.backend.paths.trace.sender_port import NoCommonFamilyError
+from ko_tui.backend.paths.trace.sender_port import no_common_family
 from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
@@ -291,14 +291,7 @@ class _Planner:
             return ipaddress.ip_address(destination.ips[0]).version
         shared = [family for family in (4, 6) if self.source.ip(family) and destination.ip(family)]
         if not shared:
-            raise NoCommonFamilyError(
-                tr(
-                    "The sender has no address in the same IP family as {key} ({ips}).",
-                    key=destination.key,
-                    ips=", ".join(destination.ips),
-                ),
-                tr("Give one of them an address in the other family, from a dual-stack subnet."),
-            )
+            raise no_common_family(destination)
         if len(shared) == 2:
             self._because(N_("IP family"), "IPv4", tr("Both have IPv4 and IPv6; IPv4 is the default."))
         return shared[0]

@@ -25,6 +25,7 @@ from ko_tui.backend.model.names.syntax import (
 from ko_tui.catalog import find_text, text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.packet import (
     DEFAULT_TTL,
     MAC,
@@ -173,8 +174,8 @@ SETTINGS = (
         read=lambda text: tuple(parse_ct(state) for state in text.split(";") if state.strip()),
         write=";".join,
     ),
-    PacketSetting("backend"),
-    PacketSetting("src_ip"),
+    PacketSetting("backend", read=canonical_text),
+    PacketSetting("src_ip", read=canonical_text),
     PacketSetting("src_mac", read=parse_mac),
     PacketSetting("select_id", numbers=PORTS),
     PacketSetting("engine", choices=ENGINES),
@@ -182,9 +183,12 @@ SETTINGS = (
 
 
 def check_request(request: TraceRequest) -> TraceRequest:
-    """Return the request with MAC addresses and conntrack states normalised. Raises UsageError for bad values."""
+    """Return the request with addresses and conntrack states normalised. Raises UsageError for bad values."""
     if request.dst_port and request.dst_port not in PORTS:
         raise _invalid_port(request.dst_port)
+    request = replace(
+        request, source=canonical_text(request.source), destination=canonical_text(request.destination)
+    )
     return with_settings(request, {setting.name: setting.text(request) for setting in SETTINGS})
 
 

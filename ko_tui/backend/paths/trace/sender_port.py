@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.doubts import may_differ_from_nodes
@@ -11,7 +12,7 @@ from ko_tui.backend.model.names.lookup import NotTraceableError, missing_port
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.paths.trace.model import TracePlan
-from ko_tui.i18n import N_
+from ko_tui.i18n import N_, tr
 
 
 class NoSenderPortError(NotTraceableError):
@@ -51,3 +52,15 @@ def sender_port_error(cluster: Cluster, plan: TracePlan) -> NotTraceableError:
             finding = path_finding(problem, problem.verdict, model.namespace)
             return NoSenderPortError(finding.title, finding.next_step)
     return missing_port(source.lsp, source.key)
+
+
+def no_common_family(destination: Endpoint) -> NoCommonFamilyError:
+    """Return the error for a sender that has no address in an IP family of its destination."""
+    return NoCommonFamilyError(
+        tr(
+            "The sender has no address in the same IP family as {key} ({ips}).",
+            key=destination.key,
+            ips=", ".join(destination.ips),
+        ),
+        tr("Give one of them an address in the other family, from a dual-stack subnet."),
+    )

@@ -8,7 +8,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, node_ips, tool_container
+from ko_tui.backend.access.cluster.pods import CENTRAL, node_ips, rbac_command, tool_container
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
@@ -38,7 +38,7 @@ from ko_tui.backend.model.state.restore_journal import (
 from ko_tui.backend.model.state.restore_progress import progress_text, restore_command
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.addresses import canonical_address
+from ko_tui.ovn.addresses import canonical_text
 from ko_tui.util.files import replace_file, writable
 
 
@@ -278,7 +278,10 @@ def _check_permissions(cluster: Cluster) -> None:
                 namespace=cluster.namespace,
                 missing=", ".join(missing),
             ),
-            tr("ko-tui rbac --operator prints the required permissions."),
+            tr(
+                "{command} prints the required permissions.",
+                command=rbac_command("operator", cluster.namespace, cluster.central_namespace),
+            ),
         )
 
 
@@ -291,11 +294,11 @@ def _central_nodes(cluster: Cluster, deployment: KubeObject) -> list[CentralNode
             tr("Restore its file from a backup while it is stopped."),
         )
     nodes = {
-        _canonical(entry.address): node.name
+        canonical_text(entry.address): node.name
         for node in cluster.source.list(NODES).items
         for entry in Node(node).status.addresses
     }
-    if missing := [address for address in addresses if _canonical(address) not in nodes]:
+    if missing := [address for address in addresses if canonical_text(address) not in nodes]:
         raise UsageError(
             tr(
                 "No node has the address {missing}, which NODE_IPS of ovn-central lists.",
@@ -303,12 +306,7 @@ def _central_nodes(cluster: Cluster, deployment: KubeObject) -> list[CentralNode
             ),
             tr("Correct NODE_IPS first: it is used to find the members."),
         )
-    return [CentralNode(nodes[_canonical(address)], address) for address in addresses]
-
-
-def _canonical(address: str) -> str:
-    """Return an address in its canonical form."""
-    return canonical_address(address) or address
+    return [CentralNode(nodes[canonical_text(address)], address) for address in addresses]
 
 
 def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, list[str]]:

@@ -17,6 +17,7 @@ from ko_tui.backend.network.policies.written_rows.differences import (
     TooOpen,
 )
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import canonical_networks
 from ko_tui.ovn.ovsdb.rows import Row
 
 _MAX_ALTERED_COLUMNS = 1
@@ -43,6 +44,11 @@ class AclRule(NamedTuple):
         return cls(
             acl["direction"], acl["priority"], acl["match"], acl["action"], acl.get("tier", 0), after_lb
         )
+
+    @property
+    def canonical(self) -> AclRule:
+        """The rule with its addresses in the notation in which they are compared."""
+        return self._replace(match=canonical_networks(self.match))
 
     @property
     def drops(self) -> bool:
@@ -124,11 +130,17 @@ def acl_changes(
     expected = {AclRule.of_spec(acl, has_tiers=has_tiers): acl for acl in needed}
     if actual.keys() == expected.keys():
         return []
-    known = {*expected, *(AclRule.of_spec(acl, has_tiers=has_tiers) for acl in permitted)}
-    others = {rule: row["_uuid"] for rule, row in actual.items() if rule not in known and not is_by_hand(row)}
+    present = {rule.canonical for rule in actual}
+    known = {rule.canonical for rule in expected}
+    known.update(AclRule.of_spec(acl, has_tiers=has_tiers).canonical for acl in permitted)
+    others = {
+        rule: row["_uuid"]
+        for rule, row in actual.items()
+        if rule.canonical not in known and not is_by_hand(row)
+    }
     changes = []
     for rule, acl in expected.items():
-        if rule not in actual:
+        if rule.canonical not in present:
             altered = next(_similar(rule, others), None)
             changes.append(AclChange(rule, altered, others.pop(altered) if altered else "", acl.is_basic))
     return [*changes, *(AclChange(None, rule, uuid) for rule, uuid in others.items())]
@@ -142,7 +154,11 @@ def _similar(rule: AclRule, others: Collection[AclRule]) -> Iterator[AclRule]:
 
 
 def _other_columns(first: AclRule, second: AclRule) -> list[str]:
-    columns = [name for name, left, right in zip(first._fields, first, second, strict=True) if left != right]
+    columns = [
+        name
+        for name, left, right in zip(first._fields, first.canonical, second.canonical, strict=True)
+        if left != right
+    ]
     return [name for name in columns if name != "after_lb" or "direction" not in columns]
 
 

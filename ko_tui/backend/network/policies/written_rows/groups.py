@@ -32,9 +32,8 @@ from ko_tui.backend.network.policies.written_rows.targets import (
     pods_with_address,
     running_nic,
 )
-from ko_tui.backend.network.writers.northbound import without_host_bits
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.ovn.addresses import canonical_networks, in_networks, parse_networks
 from ko_tui.ovn.ovsdb.rows import Row
 
 GROUPS = "Port_Group"
@@ -253,9 +252,9 @@ class GroupComparison:
     def _stale_addresses(self, name: str, addresses: Collection[str]) -> Iterator[str]:
         if not addresses:
             return
-        permitted = {
+        permitted = _normalized(
             ip for entry in self._permitted.address_sets if entry.name == name for ip in entry.addresses
-        }
+        )
         for address in sorted(addresses):
             if address not in permitted and not self._is_service_peer(address):
                 yield address
@@ -315,7 +314,7 @@ def _problem_of_use(match: str, action: str, name: str) -> type[PolicyDifference
 
 
 def _normalized(addresses: Iterable[str]) -> set[str]:
-    return set(map(without_host_bits, addresses))
+    return set(map(canonical_networks, addresses))
 
 
 def _is_address(text: str) -> bool:

@@ -49,6 +49,7 @@ from ko_tui.backend.network.writers.topology_rows import (
 )
 from ko_tui.backend.network.writers.vpc_external import put_bfd_port, put_wanted_ports
 from ko_tui.backend.network.writers.vpcs import own_routes, put_router
+from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.decoders import json_decoder
@@ -288,5 +289,5 @@ def _drafted_rows(draft: NorthboundDraft) -> dict[NetworkRowKey, list[Row]]:
         for row in draft.added(table):
             rows.setdefault(
                 NetworkRowKey(table, row_name(table, row), parents.get(row["_uuid"], "")), []
-            ).append(row)
+            ).append(canonical_row(table, row))
     return rows

@@ -17,6 +17,7 @@ from ko_tui.backend.network.writers.topology_rows import (
     SWITCH,
     SWITCH_PORT,
 )
+from ko_tui.ovn.addresses import canonical_networks, canonical_text
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 NAT = "NAT"
@@ -70,13 +71,14 @@ _COLUMNS = {
     BALANCER: "protocol",
     ADDRESS_SET: "addresses",
 }
+_WITHOUT_HOST_BITS = (ROUTE, NAT, DHCP, ADDRESS_SET)  # OVN ignores them in these tables' networks
 COMPARED_TABLES = tuple(_COLUMNS)
 _DEFAULTS = {"enabled": "true", "protocol": "tcp"}  # what an empty column means
 
 
 def row_name(table: str, row: Row) -> str:
     """Return the name of a row; for one without a name, the values that set it apart from its siblings."""
-    return _NAMES[table](row) if table in _NAMES else str(row["name"])
+    return canonical_networks(_NAMES[table](row)) if table in _NAMES else str(row["name"])
 
 
 def compared_values(table: str, row: Row) -> dict[str, str]:
@@ -88,16 +90,17 @@ def compared_values(table: str, row: Row) -> dict[str, str]:
         if isinstance(value, dict):
             values.update((f"{column}:{key}", text) for key, text in value.items())
         else:
-            values[name] = _text(value) or _DEFAULTS.get(column, "")
+            canonical = canonical_networks if table in _WITHOUT_HOST_BITS else canonical_text
+            values[name] = _text(value, canonical) or _DEFAULTS.get(column, "")
     return values
 
 
-def _text(value: object) -> str:
+def _text(value: object, canonical: Callable[[str], str]) -> str:
     if isinstance(value, tuple):
-        return ",".join(sorted(value))
+        return ",".join(sorted(map(canonical, value)))
     if isinstance(value, bool):
         return str(value).lower()
-    return "" if value is None else str(value)
+    return "" if value is None else canonical(str(value))
 
 
 def _by_name(table: str, *columns: str) -> Index[str]:

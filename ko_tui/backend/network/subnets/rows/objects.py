@@ -203,7 +203,8 @@ class _RowOwner:
     def _compare_vips(self, key: NetworkRowKey, uuid: str, wanted: Mapping[str, str]) -> Iterator[Difference]:
         row = self._model.row(BALANCER, uuid) or {}
         for vip, backends in wanted.items():
-            if (actual := row["vips"].get(vip, "")) != backends:
+            actual = row["vips"].get(vip, "")
+            if set(actual.split(",")) != set(backends.split(",")):
                 yield self._different(key, row, f'vips:"{vip}"', backends, actual)
 
     def compare_balancers(self) -> Iterator[Difference]:
