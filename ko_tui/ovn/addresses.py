@@ -14,11 +14,11 @@ EXAMPLE_ADDRESS = {4: "198.51.100.1", 6: "2001:db8::1"}  # RFC 5737, RFC 3849
 
 # These two match the most common canonical forms, which saves parsing the addresses of each pod.
 _GROUP = "[1-9a-f][0-9a-f]{0,3}+"
-_SHORT_IPV6 = rf"(?:{_GROUP}:){{1,4}}+:(?:{_GROUP}(?::{_GROUP})?+)?+(?![\w:.])"
+_SHORT_IPV6 = rf"(?:{_GROUP}:){{1,4}}:(?:{_GROUP}(?::{_GROUP})?)?(?![\w:.])"
 _USUAL_PORT_ENTRY = regex(rf"(?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}}(?: [0-9.]+)?(?: {_SHORT_IPV6})?")
 _TWO_COLONS = regex(":[0-9a-fA-F]*+:")
 _IPV6_OR_MAC = regex(
-    rf"(?<![\w:])(?!{_SHORT_IPV6})(?:[0-9a-fA-F]*+:){{2,}}+[0-9a-fA-F]*+(?:(?:\.[0-9]+){{3}})?(?!\w)"
+    rf"(?<![\w:])(?!{_SHORT_IPV6})(?>(?:[0-9a-fA-F]*+:){{2,}})[0-9a-fA-F]*+(?:(?:\.[0-9]+){{3}})?(?!\w)"
 )
 _MAC = regex("(?:[0-9a-fA-F]{1,2}:){5}[0-9a-fA-F]{1,2}")
 _NETWORK = regex(r"(?<![\w:.])[0-9a-f:.]++/[0-9.]++")

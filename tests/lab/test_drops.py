@@ -149,3 +149,16 @@ def test_a_user_who_may_run_nothing_in_pods(running_lab: RunningLab, line: Comma
     said = line(running_lab, "drops", context="noexec")
     assert said.status == 3 and said.out.startswith("None of 3 nodes could be read")
     assert said.out.count("was not read: ") == 3 and "forbidden" in said.out
+
+
+def test_packets_that_pass_the_mtu_check_are_no_drops(session: Cluster, lab_cluster: Lab) -> None:
+    port = ("Logical_Router_Port", "ovn-cluster-ovn-external")
+    lab_cluster.nbctl("set", *port, "options:gateway_mtu=1400")
+    lab_cluster.sync()
+    try:
+        lab_cluster.run_in_pod("default/dhcp-pod", "sh", "-c", f"{PING} 203.0.113.1")
+        until(lambda: read_drop_counters(session).size_checks, "the counters of the MTU check", 10)
+        assert "too_big" not in {row.reason for row in read_drop_counters(session).rows}
+    finally:
+        lab_cluster.nbctl("remove", *port, "options", "gateway_mtu")
+        lab_cluster.sync()

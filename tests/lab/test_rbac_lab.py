@@ -88,7 +88,7 @@ def test_reading_works_and_stays_within_the_admission_policy(
 
 def test_a_refused_capture_names_the_profile_that_allows_it(member: Cluster) -> None:
     request = CaptureRequest((find_endpoint(member, "client", "default"),), seconds=1)
-    with pytest.raises(CaptureFailed, match=r"deploy/rbac-capture\.yaml"):
+    with pytest.raises(CaptureFailed, match="ko-tui rbac --capture"):
         capture(member, request, cancel=Cancel(), on_seen=lambda _packet: None)
 
 

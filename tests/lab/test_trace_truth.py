@@ -220,13 +220,15 @@ def test_the_verdict_is_what_happens_in_a_rare_state(running_lab: RunningLab, st
 
 
 def test_a_service_of_the_overlay_called_from_the_underlay(running_lab: RunningLab) -> None:
-    """Its endpoints are known to OVN only: the physical network has no route to them."""
+    """Its endpoints are known to OVN only: the physical network needs a route to them."""
     with closing(
         open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     ) as session:
         plan = prepare_trace(session, parse_line("default/underlay svc/kube-system/kube-dns udp 53"))
         endpoints = trace_whole_path(session, session.other, plan).explained.endpoints
-    assert len(endpoints) == 2 and all("has no route to" in why for why in endpoints.values())
+    assert len(endpoints) == 2 and all(
+        "only if the physical network routes" in why for why in endpoints.values()
+    )
 
 
 @pytest.mark.slow

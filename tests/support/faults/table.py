@@ -504,7 +504,7 @@ FAULTS = (
     ),
     Fault(
         "an underlay pod calls a Service of the overlay", "default/underlay svc/default/web tcp 80", "",
-        "physical network has no route to 10.16.0.12",
+        "only if the physical network routes 10.16.0.0/16",
     ),
     Fault(
         "the external port has no gateway node", "default/dhcp-pod 203.0.113.1 icmp", "", "has no gateway node",

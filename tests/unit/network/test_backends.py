@@ -29,7 +29,7 @@ def test_backend_is_ready_unless_marked(conditions: dict[str, Any] | None, ready
 def test_proxy_uses_the_first_address_of_ready_entries() -> None:
     listed = backends({"addresses": ["10.0.0.1", "10.0.0.2"]}, DRAINING)
     assert len(listed) == 3
-    assert proxy_backends(listed, "") == listed[:1]
+    assert proxy_backends(listed, "", 4) == listed[:1]
 
 
 def test_proxy_falls_back_to_serving_backends_of_the_family() -> None:

@@ -43,8 +43,16 @@ def test_of_many_pods_only_a_few_unready_ones_are_read(cluster: ChangedCluster) 
 def test_addresses_are_compared_in_any_notation(cluster: ChangedCluster) -> None:
     make(cluster, inside.NoDefaultRoute)
     cluster.edit_output(NODE, "/web ip -j route", lambda _: '[{"gateway": "10.16.0.1", "dev": "eth0"}]')
-    nic = Nic.of(replace(nic_of(cluster).endpoint, ips=("10.16.0.13", "fd00:10:16:0::d", "fd00:10:16::e")))
+    addresses = {"ovn.kubernetes.io/ip_address": "10.16.0.13,fd00:10:16:0::d,fd00:10:16::0e"}
+    cluster.patch_object("Pod", POD, metadata={"annotations": addresses})
+    nic = nic_of(cluster)
     assert checked(cluster, nic).problems == [inside.AddressRemoved(nic, "fd00:10:16::e")]
+
+
+def test_address_that_a_pod_only_forwards_for_is_not_missed(cluster: ChangedCluster) -> None:
+    make(cluster, inside.AddressRemoved)
+    nic = Nic.of(replace(nic_of(cluster).endpoint, ips=("198.51.100.7",)))
+    assert inside.AddressRemoved not in map(type, checked(cluster, nic).problems)
 
 
 @pytest.mark.parametrize(("kind", "problems"), [("", [inside.AddressRemoved]), ("dpdkvhostuserclient", [])])

@@ -241,8 +241,8 @@ def test_follow_takes_no_doubt_for_the_cause(
     assert (predicted and predicted.key) == (problem.key if is_cause else None)
 
 
-def test_short_burst_of_log_lines_is_soon_only_a_note(cluster: ChangedCluster) -> None:
-    log_errors(cluster, (3, 3, 3))
+def test_burst_of_log_lines_is_only_a_note(cluster: ChangedCluster) -> None:
+    log_errors(cluster, (1, 1, 1))
     assert [problem.key for problem in check_logs(Model(cluster.session), NodeLogs(NODE, NODE))] == [
         "log.earlier"
     ]

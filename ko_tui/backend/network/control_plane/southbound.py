@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
+from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 
@@ -106,7 +107,7 @@ def _expected(northbound: Database) -> Mapping[tuple[str, str], set[str] | None]
     used = {uuid for switch in switches for uuid in switch["load_balancer"]}
     for balancer in northbound.table("Load_Balancer").rows(("name", "vips")):
         if balancer["_uuid"] in used:
-            _add(contents, "Load_Balancer", balancer["name"], _vips(balancer))
+            _add(contents, "Load_Balancer", balancer["name"], _vips(canonical_row("Load_Balancer", balancer)))
     return {**contents, **dict(_routers(northbound)), **dict(_switch_ports(ports))}
 
 

@@ -53,6 +53,7 @@ from ko_tui.backend.network.writers.topology_rows import (
     SWITCH_PORT,
 )
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import MAC
 
@@ -205,7 +206,12 @@ class _RowOwner:
         for vip, backends in wanted.items():
             actual = row["vips"].get(vip, "")
             if set(actual.split(",")) != set(backends.split(",")):
-                yield self._different(key, row, f'vips:"{vip}"', backends, actual)
+                yield self._different(key, row, f'vips:"{self._as_written(uuid, vip)}"', backends, actual)
+
+    def _as_written(self, balancer: str, vip: str) -> str:
+        """Return a VIP in the notation of its load balancer, which a command needs to change it."""
+        row = self._model.database.table(BALANCER).get(balancer, ("vips",)) or {}
+        return next((written for written in row["vips"] if canonical_text(written) == vip), vip)
 
     def compare_balancers(self) -> Iterator[Difference]:
         """Yield the load balancers that exist, but are not on the object's switch or router."""
