@@ -15,11 +15,14 @@ EXAMPLE_ADDRESS = {4: "198.51.100.1", 6: "2001:db8::1"}  # RFC 5737, RFC 3849
 # These two match the most common canonical forms, which saves parsing the addresses of each pod.
 _GROUP = "[1-9a-f][0-9a-f]{0,3}+"
 _SHORT_IPV6 = rf"(?:{_GROUP}:){{1,4}}:(?:{_GROUP}(?::{_GROUP})?)?(?![\w:.])"
-_USUAL_PORT_ENTRY = regex(rf"(?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}}(?: [0-9.]+)?(?: {_SHORT_IPV6})?")
+_USUAL_PORT_ENTRY = regex(
+    rf"(?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}}(?:[ .](?:0|[1-9][0-9]*+)){{0,4}}(?: {_SHORT_IPV6})?"
+)
 _TWO_COLONS = regex(":[0-9a-fA-F]*+:")
 _IPV6_OR_MAC = regex(
     rf"(?<![\w:])(?!{_SHORT_IPV6})(?>(?:[0-9a-fA-F]*+:){{2,}})[0-9a-fA-F]*+(?:(?:\.[0-9]+){{3}})?(?!\w)"
 )
+_IPV4_ZEROS = regex(r"(?<=\.)0+(?=[0-9])|(?<= )0+(?=[0-9]+\.)")
 _MAC = regex("(?:[0-9a-fA-F]{1,2}:){5}[0-9a-fA-F]{1,2}")
 _NETWORK = regex(r"(?<![\w:.])[0-9a-f:.]++/[0-9.]++")
 
@@ -119,10 +122,10 @@ def _canonical_word(word: str) -> str:
 
 
 def canonical_port_entry(entry: str) -> str:
-    """Return ``MAC IP IP ...`` in its canonical form. Unlike in a match, this MAC may lack its leading zeros."""
+    """Return ``MAC IP IP ...`` in its canonical form. Unlike in a match, OVN ignores all leading zeros here."""
     if _USUAL_PORT_ENTRY.fullmatch(entry):
         return entry
-    mac, *others = canonical_text(entry).split() or [""]
+    mac, *others = canonical_text(_IPV4_ZEROS.sub("", entry)).split() or [""]
     if _MAC.fullmatch(mac):
         mac = ":".join(part.zfill(2) for part in mac.split(":"))
     return " ".join((mac, *others))

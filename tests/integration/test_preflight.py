@@ -102,3 +102,11 @@ def test_preflight_on_the_command_line(
     assert main(["--kubeconfig", str(lab.kubeconfig), "--context", "noexec", "preflight"]) == 1
     shown = capsys.readouterr().out
     assert "no   get pods/exec in kube-system" in shown and "yes  list pods" in shown
+
+
+def test_advice_has_the_namespace_of_kube_ovn(
+    lab: ApiOnlyLab, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.access.cluster.connection.Cluster.namespace", "kube-ovn")
+    assert main(["--kubeconfig", str(lab.kubeconfig), "--context", "noexec", "preflight"]) == 1
+    assert "ko-tui rbac --read-only --kube-ovn-namespace kube-ovn" in capsys.readouterr().out

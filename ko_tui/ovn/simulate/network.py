@@ -15,6 +15,7 @@ from functools import lru_cache
 from itertools import chain
 from typing import NamedTuple
 
+from ko_tui.ovn.addresses import canonical_port_entry
 from ko_tui.ovn.language.actions import ActionCall, Assign, ResultCall
 from ko_tui.ovn.language.lexer import ip4, ip6
 from ko_tui.ovn.language.match import FieldRef
@@ -80,7 +81,7 @@ def allowed_addresses(texts: tuple[str, ...], *, incoming: bool) -> tuple[Allowe
     entries: dict[int, list[str]] = {}
     unrestricted: set[int] = set()
     for text in texts:
-        first, *addresses = text.split() or [""]
+        first, *addresses = canonical_port_entry(text).split() or [""]
         if (number := parse_mac(first)) is not None:
             entries.setdefault(number, []).extend(addresses)
             if not addresses:

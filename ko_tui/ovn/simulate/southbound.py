@@ -15,6 +15,7 @@ from typing import Any, NamedTuple, TypeVar
 import msgspec
 from msgspec import Struct, field
 
+from ko_tui.ovn.addresses import canonical_port_entry
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.notation import (
     NO_PAIRS,
@@ -320,7 +321,9 @@ class Southbound:
             ports: dict[str, list[str]] = {}
             for _, row in self.database.table("Port_Binding").structs(_AddressedPortRow):
                 for addresses in members(row.mac):
-                    ports.setdefault(addresses.partition(" ")[0].lower(), []).append(row.logical_port)
+                    ports.setdefault(canonical_port_entry(addresses).partition(" ")[0], []).append(
+                        row.logical_port
+                    )
             self._ports_by_mac = ports
         return self._ports_by_mac.get(mac.to_bytes(6).hex(":"), ())
 
@@ -393,6 +396,7 @@ def parse_address(text: str) -> int | None:
 @lru_cache(maxsize=256)
 def parse_allowed(text: str) -> AllowedAddresses | None:
     """Parse one string of Port_Binding.port_security, up to the first invalid address."""
+    text = canonical_port_entry(text)
     entry = _MAC.match(text)
     if not entry:
         return None

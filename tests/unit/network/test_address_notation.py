@@ -12,9 +12,10 @@ import pytest
 from ko_tui.backend.network.control_plane.southbound import mismatches, read_southbound
 from ko_tui.backend.paths.trace.request import check_request, parse_line
 from ko_tui.ovn.addresses import canonical_networks, canonical_port_entry, canonical_text, parse_address
+from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import row_differences
-from tests.unit.network.questions import POD, PORT, nic_of
+from tests.unit.network.questions import POD, PORT, TO_POD, nic_of, traced
 
 PORTS = "Logical_Switch_Port"
 
@@ -77,6 +78,7 @@ def test_object_in_long_form(cluster: ChangedCluster, kind: str, key: str) -> No
     [
         ("10.16.0.13 fd00:10:16:0:0:0:0:d", True),
         ("fd00:10:16::d/112 10.16.0.13/16", True),
+        ("010.016.000.013 fd00:10:16::d", True),
         ("10.16.0.13 fd00:10:16:0:0:0:d:0", False),
         ("10.16.0.99/16 fd00:10:16::d", False),
     ],
@@ -84,6 +86,15 @@ def test_object_in_long_form(cluster: ChangedCluster, kind: str, key: str) -> No
 def test_addresses_of_a_port(cluster: ChangedCluster, column: str, addresses: str, is_right: bool) -> None:
     cluster.set(PORTS, PORT, **{column: f"{nic_of(cluster).endpoint.mac} {addresses}"})
     assert [item.column for item in row_differences(cluster.session)] == ([] if is_right else [column])
+
+
+@pytest.mark.parametrize("family", [4, 6])
+def test_trace_to_a_port_in_another_notation(cluster: ChangedCluster, family: int) -> None:
+    entry = f"{nic_of(cluster).endpoint.mac.upper()} 10.016.0.013/16 FD00:10:16::0D/112"
+    cluster.set(PORTS, PORT, addresses=entry, port_security=entry)
+    cluster.set_south("Port_Binding", f"logical_port={PORT}", mac=entry, port_security=entry)
+    address = nic_of(cluster).endpoint.ip(family)
+    assert traced(cluster, TO_POD.replace(POD, address))[0] is Verdict.DELIVERED
 
 
 def test_request_in_long_form() -> None:

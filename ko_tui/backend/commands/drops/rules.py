@@ -157,7 +157,9 @@ class RuleResolver:
         stage = Stage(int(row["table_id"]), name, match=match, priority=int(row["priority"]))
         outcome = Outcome(Verdict.DROPPED, datapath_name, str(row["pipeline"]), reason=reason, decided=stage)
         text = reason_text(outcome, (), ObjectNames())
-        if reason == "no_route":
+        if name == "lr_in_arp_request":  # ovn-controller keeps the packet, and sends it after a reply
+            text = tr("held for ARP/ND; lost only if no reply")
+        elif reason == "no_route":
             with suppress(KoError):  # this only refines the text
                 # The packets' destinations are not known, but a default route would match them all.
                 text = why_route_unused(self._cluster, datapath_name, "0.0.0.0") or text

@@ -18,6 +18,7 @@ from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.model.state.switch_ports import BRIDGE
 from ko_tui.backend.network.objects.readiness import NatUnready
 from ko_tui.backend.network.objects.subject import ObjectStatus
+from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol
@@ -81,6 +82,12 @@ def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
     return cause("gateway_answer" if is_gateway else "no_answer", name=server.owner)
 
 
+def _needed_route(path: PathCapture) -> Finding | None:
+    """Return the route that the physical network needs to an overlay pod."""
+    finding = path.result.diagnosis.find({BEHIND_NODES})
+    return finding and Finding(Severity.WARNING, FROM_TRACE, finding.title, next_step=finding.next_step)
+
+
 def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) -> Finding:
     cluster = evidence.cluster
     predicted = predict_drop(cluster, path, evidence.cancel)
@@ -92,6 +99,7 @@ def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) ->
         _check_next_hop_mac(cluster, path)
         or _check_snat(cluster, path, exit_name)
         or known_cause(cluster, path, exit_point.node)
+        or _needed_route(path)
         or cause("outside", node=exit_name, source=", ".join(sorted(path.egress_sources)))
     )
 

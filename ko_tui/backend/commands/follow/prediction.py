@@ -11,6 +11,7 @@ from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture, c
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.network.nodes.daemons import Disconnected, Stuck
+from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
@@ -26,6 +27,7 @@ from ko_tui.ovn.verdict import Verdict
 FROM_TRACE = "follow.trace"  # the key of a cause that repeats the verdict of the trace
 _OFPROTO_SECONDS = 5  # after which ovs-vswitchd counts as unresponsive
 _DOUBTS = (
+    BEHIND_NODES,
     PATH_UNREAD,
     Disconnected.key,
     Stuck.key,

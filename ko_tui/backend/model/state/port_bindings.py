@@ -15,7 +15,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.backend.access.replicas.row_reader import is_local
 from ko_tui.errors import KoError
-from ko_tui.ovn.addresses import canonical_port_entry, canonical_text, in_networks, packed
+from ko_tui.ovn.addresses import canonical_port_entry, canonical_text, in_networks, packed, split_addresses
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row, many
 
@@ -306,16 +306,19 @@ def _with_migration(cluster: Cluster, row: Row) -> Row:
 
 def _binding(row: Row, newer_addresses: Mapping[str, tuple[str, ...]]) -> PortBinding:
     name = intern(row["logical_port"])
-    entries = many(row["mac"])
+    entries = list(map(canonical_port_entry, many(row["mac"])))
     chassis = many(row["chassis"])
     macs = [entry.split()[0] for entry in entries if entry.count(":") >= 5]
+    addresses = newer_addresses.get(name) or _ip_addresses(entries)
+    if not row["type"] and "/" in "".join(addresses):  # only a router's port has networks
+        addresses = split_addresses(",".join(addresses))
     binding = PortBinding(
         name=name,
         type=row["type"] or "",
         datapath=intern(row["datapath"] or ""),
         bound=bool(chassis),
-        addresses=newer_addresses.get(name) or _ip_addresses(entries),
-        mac=intern(canonical_port_entry(macs[0])) if macs else "",
+        addresses=addresses,
+        mac=intern(macs[0]) if macs else "",
         parent=row["virtual_parent"] or "",
         chassis=intern(chassis[0]) if chassis else "",
         copied_to=chassis[1:],
@@ -349,17 +352,19 @@ def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     try:
         table = cluster.database("nb").table("Logical_Switch_Port")
         return {
-            str(row["name"]): _ip_addresses((*many(row["addresses"]), *many(row["dynamic_addresses"])))
+            str(row["name"]): _ip_addresses(
+                map(canonical_port_entry, (*many(row["addresses"]), *many(row["dynamic_addresses"])))
+            )
             for row in table.rows(("name", "addresses", "dynamic_addresses"))
         }
     except KoError:  # optional: the northbound database may be absent or damaged
         return {}
 
 
-def _ip_addresses(entries: Sequence[object]) -> tuple[str, ...]:
-    """Return the IP addresses in entries of the form ``MAC IP IP ...``, with any prefix lengths."""
-    words = [word for entry in entries for word in str(entry).split()[1:]]
-    return tuple(map(intern, filter(None, map(_canonical, words))))
+def _ip_addresses(entries: Iterable[str]) -> tuple[str, ...]:
+    """Return the IP addresses in canonical entries of the form ``MAC IP IP ...``, with any prefix lengths."""
+    words = [word for entry in entries for word in entry.split()[1:]]
+    return tuple([intern(word) for word in words if packed(word.partition("/")[0])])
 
 
 def _canonical(text: str) -> str:

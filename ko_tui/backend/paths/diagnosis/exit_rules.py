@@ -24,6 +24,7 @@ from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
+BEHIND_NODES = "behind_nodes"
 _REROUTES = regex(r"reg0 = [\da-f]*[.:]|\bselect\(")
 
 
@@ -155,7 +156,7 @@ def hidden_behind_nodes(trace: TracedPacket, model: Model) -> Finding | None:
 def _needs_route(trace: TracedPacket, subnet: Subnet, address: str) -> Finding:
     network = next(cidr for cidr in subnet.cidrs if in_networks(address, cidr))
     return verdict_finding(
-        "behind_nodes",
+        BEHIND_NODES,
         Verdict.UNKNOWN,
         tr(
             "Leaves OVN for {address} in overlay subnet {subnet}. It arrives only if the physical network routes "

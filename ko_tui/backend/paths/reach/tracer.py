@@ -129,9 +129,7 @@ class DestinationTracer:
         if reach.reached is False and is_blocked_by_policy(reach):
             return ReachState.PARTLY_BLOCKED if reach.partly else ReachState.BLOCKED
         is_separate = reach.key in ("other_vpc", "not_balanced") and reach.source.vpc in self._separate_vpcs
-        return (
-            ReachState.NOT_APPLICABLE if is_separate or reach.key in ("nic_sends", "behind_nodes") else None
-        )
+        return ReachState.NOT_APPLICABLE if is_separate or reach.key == "nic_sends" else None
 
     @cached_property
     def _separate_vpcs(self) -> set[str]:
