@@ -112,7 +112,7 @@ def test_a_node_port_of_local_endpoints(running_lab: RunningLab, session: Cluste
 
 
 def test_what_nothing_leads_to(session: Cluster) -> None:
-    with pytest.raises(Exception, match="default/client cannot be reached from outside"):
+    with pytest.raises(Exception, match="only if the physical network routes"):
         prepare_trace(session, parse_line(f"{OUTSIDE} default/client icmp"))
 
 

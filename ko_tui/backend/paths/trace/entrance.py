@@ -170,7 +170,7 @@ class _EntranceSearch:
     def _by_routers(self) -> Iterator[Entrance]:
         """Yield the entrances to addresses that a router with an external port translates or load-balances."""
         nat_rules = self._rows("NAT", "type", "external_ip", "logical_ip", "external_mac")
-        router_ports = self._rows("Logical_Router_Port", "name", "mac", "networks")
+        router_ports = self._rows("Logical_Router_Port", "name", "mac")
         for router in self._rows("Logical_Router", "name", "ports", "nat", "load_balancer").values():
             ports = referenced_rows(router_ports, router["ports"])
             external = [port for port in ports if self.bindings.localnet_of(str(port["name"]))]
@@ -178,9 +178,16 @@ class _EntranceSearch:
                 continue
             translated = self._translated(router, referenced_rows(nat_rules, router["nat"]))
             for address, why, mac in chain(translated, self._balanced(router)):
-                port = _port_for(address, external)
+                port = self._port_for(address, external)
                 client = self._client_at(self.bindings.localnet_of(str(port["name"])))
                 yield Entrance(client, address, why, mac or str(port["mac"]))
+
+    def _port_for(self, address: str, ports: Sequence[Row]) -> Row:
+        """Return the router port whose network has an address; the first one for an address that is routed there."""
+        for port in ports:
+            if in_networks(address, ",".join(self.bindings.ports[port["name"]].addresses)):
+                return port
+        return ports[0]
 
     def _translated(self, router: Row, nat_rules: Sequence[Row]) -> Iterator[tuple[str, str, str]]:
         """Yield the external address of each matching NAT rule, with a reason and the rule's MAC address or ""."""
@@ -364,11 +371,6 @@ class _EntranceSearch:
                     yield Entrance(
                         replace(node, ips=self.client.ips), address, why, port=port.port, dialled=dialled
                     )
-
-
-def _port_for(address: str, ports: Sequence[Row]) -> Row:
-    """Return the router port whose network has an address; the first one for an address that is routed there."""
-    return next((port for port in ports if in_networks(address, ",".join(many(port["networks"])))), ports[0])
 
 
 def _node_with_local_endpoint(
