@@ -26,7 +26,7 @@ from ko_tui.backend.model.state.routes import Link, in_netns, parse_links, route
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
-from ko_tui.ovn.addresses import parse_address, split_addresses
+from ko_tui.ovn.addresses import split_addresses
 
 T = TypeVar("T")
 
@@ -47,10 +47,11 @@ def has_route(model: Model, nic: Endpoint, address: str) -> bool:
     return _inside(model, nic, lambda netns: _has_route(model, nic.node, netns, address))
 
 
-def lacks_default_route(model: Model, nic: Endpoint) -> bool:
-    """Return whether a NIC is the first of its pod, and that has no route out in its first IP family."""
-    address = parse_address(nic.ips[0]) if nic.ips and nic.kind == "pod" else None
-    return address is not None and not has_route(model, nic, _OUTSIDE[address.version])
+def lacks_default_route(model: Model, nic: Endpoint, family: int) -> bool:
+    """Return whether a NIC is the first of its pod, and that has an address of an IP family but no route out."""
+    with suppress(SkippedError):  # older snapshots have only the first family
+        return nic.kind == "pod" and bool(nic.ip(family)) and not has_route(model, nic, _OUTSIDE[family])
+    return False
 
 
 def has_own_routes(model: Model, nic: Endpoint) -> bool:

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ForbiddenError
 from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.model import pods
 from ko_tui.backend.model.budget import MAX_POD_EXECS, MAX_UNREADY, choose_pods
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.backend.network.ports import inside
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.reach.reachability import reach
@@ -19,6 +24,7 @@ from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import ClusterError
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
+from tests.support.folders import FIXTURES
 from tests.unit.made_faults import overlaid
 from tests.unit.network.questions import (
     POD,
@@ -114,3 +120,23 @@ def test_unknown_verdict_on_the_reply_is_no_tick(cluster: ChangedCluster, words:
     else:
         assert "10.16.0.13:8080" in result.unknown
         assert not trace.ok
+
+
+def test_the_default_route_of_the_second_family_is_checked(
+    cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    make(cluster, inside.NoDefaultRoute)
+    monkeypatch.setattr(pods, "has_route", lambda _model, _nic, address: ":" not in address)
+    nic = nic_of(cluster)
+    assert checked(cluster, nic).problems == [inside.NoDefaultRoute(nic, ("IPv6",))]
+
+
+@pytest.mark.parametrize(("removed", "ok"), [("192.0.2.1", True), ("10.50.0.254", None)])
+def test_a_dnat_rule_depends_only_on_the_own_address_of_its_gateway(
+    removed: str, ok: bool | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Real connections worked in this state. Version 0.2.0 saved it, with other commands for iptables."""
+    monkeypatch.setattr(pods, "parse_links", lambda text: parse_links(text.replace(removed, "192.0.2.2")))
+    options = SessionOptions(snapshot=str(FIXTURES / "gateways" / "working-dnat-rule.kosnap"))
+    with closing(open_session(options)) as saved:
+        assert TraceQuery(("192.168.100.1", "192.168.100.50", "tcp", "80")).run(saved).ok is ok

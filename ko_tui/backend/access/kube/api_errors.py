@@ -114,7 +114,9 @@ def status_error(status: int, body: bytes, action: str) -> KoError:
     if status in (403, 422) and _ADMISSION.search(message):
         return _admission_error(message)
     if status == 403:
-        return ForbiddenError(message, tr("ko-tui rbac prints the permissions that ko-tui needs."))
+        return ForbiddenError(
+            message, tr("ko-tui preflight lists the missing permissions, and how to grant them.")
+        )
     if status == 429 or status >= 500:
         return _server_error(status, message if server_message else "", action)
     return _ERROR_CLASSES.get(status, BadRequestError)(message)
@@ -144,8 +146,8 @@ def _admission_error(message: str) -> ForbiddenError:
         next_step = tr("Shorten the command, for example with fewer rows or columns at once.")
     elif "ko-tui: this is not a known" in message:  # from the policy in guard/rbac.yaml
         next_step = tr(
-            "If an older ko-tui created the policy, update it: ko-tui rbac --read-only | kubectl apply -f -"
-            " (or --capture, as before)."
+            "If an older ko-tui created the policy, apply the output of ko-tui rbac again, with the same profile"
+            " and namespaces."
         )
     return ForbiddenError(message, next_step, title=tr("Denied by an admission policy"))
 

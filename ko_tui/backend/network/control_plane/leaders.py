@@ -162,9 +162,13 @@ def leader_endpoints(model: Model) -> Sequence[LeaderEndpoint]:
 
 
 def _ready_addresses(backends: Iterable[Backend]) -> tuple[str, ...]:
-    """Return the addresses of the IP family that has the most. A dual-stack Service lists each pod in both."""
-    ready = sorted({backend.address for backend in backends if backend.ready and backend.is_first_address})
-    return max((in_family(ready, family) for family in (4, 6)), key=len)
+    """Return one address of each ready pod. A dual-stack Service lists a pod in both IP families, perhaps unnamed."""
+    pod_of = {
+        backend.address: backend.pod for backend in backends if backend.ready and backend.is_first_address
+    }
+    ready = sorted(pod_of)
+    by_pod = {pod_of[address]: address for address in ready if pod_of[address]}
+    return max(in_family(ready, 4), in_family(ready, 6), tuple(by_pod.values()), key=len)
 
 
 @Central.check

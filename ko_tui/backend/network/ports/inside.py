@@ -19,8 +19,9 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.routes import Link, devices_by_address
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_
-from ko_tui.ovn.addresses import in_networks, parse_address
+from ko_tui.ovn.addresses import in_networks, ip_field, parse_address
 from ko_tui.ovn.packet import is_address
+from ko_tui.ovn.verdict import Verdict
 
 
 class InsidePod(PortProblem, frozen=True):
@@ -46,7 +47,15 @@ class AddressRemoved(InsidePod, frozen=True):
     address: str
 
     def affects(self, path: PacketPath) -> bool:
-        return super().affects(path) and self.address in path.addresses
+        return super().affects(path) and (self.address in path.addresses or self._is_forwarded(path))
+
+    def verdict_on(self, path: PacketPath) -> Verdict | None:
+        """Return unknown for a forwarded packet: the route went with the address, but there may be another."""
+        return self.verdict if self.address in path.addresses else Verdict.UNKNOWN
+
+    def _is_forwarded(self, path: PacketPath) -> bool:
+        is_for_others = set(self.subject.endpoint.ips).isdisjoint(path.addresses)
+        return is_for_others and ip_field(self.address) == ip_field(path.destination)
 
 
 class MacChanged(InsidePod, frozen=True):
@@ -62,10 +71,11 @@ class MacChanged(InsidePod, frozen=True):
 
 class NoDefaultRoute(InsidePod, frozen=True):
     key = "pod.no_default_route"
-    title = N_("{name} has no default route")
+    title = N_("{name} has no default route for {families}")
     many = N_("{count} pods have no default route")
     brief = N_("no default route inside the pod")
     effect = N_("Services and other subnets are not reachable without a route of their own.")
+    families: tuple[str, ...]
 
     def affects(self, path: PacketPath) -> bool:
         nic = self.subject.endpoint
@@ -80,10 +90,15 @@ def check_inside(model: Model, nic: Nic) -> Iterator[Problem]:
     if not may_enter(model, nic.endpoint):
         return
     problems = list(dict.fromkeys(_address_problems(model, nic, pod_links(model, nic.endpoint))))
-    if not problems and lacks_default_route(model, nic.endpoint) and not has_own_routes(model, nic.endpoint):
-        problems.append(NoDefaultRoute(nic))
+    problems = problems or list(_route_problems(model, nic))
     if problems and uses_host_kernel(model, nic.endpoint):
         yield from problems
+
+
+def _route_problems(model: Model, nic: Nic) -> Iterator[Problem]:
+    families = tuple(f"IPv{family}" for family in (4, 6) if lacks_default_route(model, nic.endpoint, family))
+    if families and not has_own_routes(model, nic.endpoint):
+        yield NoDefaultRoute(nic, families)
 
 
 def _address_problems(model: Model, nic: Nic, links: Sequence[Link]) -> Iterator[Problem]:

@@ -72,10 +72,8 @@ class Nic(Port, frozen=True, cache_hash=True):
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         if not may_enter(model, self.endpoint):
             return ()
-        return [
-            SlowRead(partial(read, model, self.endpoint), self.node)
-            for read in (pod_links, lacks_default_route)
-        ]
+        routes = (partial(lacks_default_route, model, self.endpoint, family) for family in (4, 6))
+        return [SlowRead(read, self.node) for read in (partial(pod_links, model, self.endpoint), *routes)]
 
     def in_model(self, model: Model) -> Self | None:
         endpoint = current_nic(model, self.endpoint)
