@@ -20,6 +20,7 @@ INTERRUPTIONS = {
     "{interrupts_cluster}": "stops ovn-central, and interrupts pod traffic on all nodes",
     "{interrupts_node}": "stops all its pods",
     "{interrupts_pod}": "ends its processes and connections",
+    "{interrupts_owner}": "ends its connections, and the processes of a pod",
     "{interrupts_gateway}": "ends all connections through the gateway",
     "{interrupts_port}": "no traffic passes it until it is back",
     "{interrupts_traffic}": "ends any traffic that relies on it",

@@ -40,5 +40,8 @@ def _rewritten(value: Any, rewrite: Callable[[str], str]) -> Any:
     if isinstance(value, str):
         return rewrite(value)
     if isinstance(value, dict):
-        return {rewrite(key): rewrite(text) for key, text in value.items()}
+        merged: dict[str, list[str]] = {}  # a VIP in two notations may get the backends of either
+        for key, text in value.items():
+            merged.setdefault(rewrite(key), []).append(rewrite(text))
+        return {key: ",".join(texts) for key, texts in merged.items()}
     return tuple(map(rewrite, value))

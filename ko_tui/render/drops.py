@@ -111,7 +111,7 @@ def drops_lines(
 
 def uncounted_text() -> str:
     """Return which losses the counters do not show."""
-    return tr("Not counted: drops by firewalls, by a pod's MTU, and between nodes. Use follow to find these.")
+    return tr("Not counted: drops by firewalls, by MTU limits, and between nodes. Use follow to find these.")
 
 
 def fault_lines(report: DropReport) -> list[Line]:

@@ -34,6 +34,11 @@ def hide_keys(argv: Sequence[str], output: bytes) -> bytes:
     return text.encode("latin-1")
 
 
+def hide_typed_key(text: str) -> str:
+    """Return an argument, or a message that quotes one, up to where it has a key."""
+    return _REST_OF_LINE.sub(r"\1***", text)
+
+
 def exec_without_keys(
     source: Source, pod: PodRef, argv: Sequence[str], **options: Unpack[ExecOptions]
 ) -> ExecResult:

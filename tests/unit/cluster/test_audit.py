@@ -141,3 +141,9 @@ def test_every_refused_command_has_one_line(
     assert "read-only" in capsys.readouterr().err
     (entry,) = map(json.loads, (tmp_path / "audit.jsonl").read_text().splitlines())
     assert (entry["argv"], entry["decision"], entry["context"]) == (line.split(), "refused", "lab")
+
+
+def test_a_typed_ipsec_key_is_not_logged(tmp_path: Path) -> None:
+    audit = AuditLog(SourceInfo("live", "x"), tmp_path / "audit.jsonl")
+    audit(CommandRun(("ovs-vsctl", "set", "Interface", "t", "options:psk=example"), RUN.pod), True, "")
+    assert json.loads(audit.path.read_text())["argv"][-1] == "options:psk=***"

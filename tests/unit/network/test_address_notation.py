@@ -10,8 +10,10 @@ from itertools import product
 import pytest
 
 from ko_tui.backend.network.control_plane.southbound import mismatches, read_southbound
+from ko_tui.backend.network.ports.row_differences import WrongPortSecurity
 from ko_tui.backend.paths.trace.request import check_request, parse_line
 from ko_tui.ovn.addresses import canonical_networks, canonical_port_entry, canonical_text, parse_address
+from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import row_differences
@@ -100,3 +102,14 @@ def test_trace_to_a_port_in_another_notation(cluster: ChangedCluster, family: in
 def test_request_in_long_form() -> None:
     line = "fd00::a fd00::b tcp 80 src-ip=fd00::c backend=[fd00::d]:80"
     assert check_request(parse_line(in_long_form(line))) == parse_line(line)
+
+
+def test_a_vip_in_two_notations_has_the_backends_of_both() -> None:
+    row = {"vips": {"[fd00::1]:80": "[fd00::a]:80", "[fd00:0::1]:80": "[fd00::b]:80"}}
+    assert canonical_row("Load_Balancer", row) == {"vips": {"[fd00::1]:80": "[fd00::a]:80,[fd00::b]:80"}}
+
+
+def test_port_security_without_ip_addresses_drops_only_for_another_mac(cluster: ChangedCluster) -> None:
+    for mac, drops in ((nic_of(cluster).endpoint.mac, False), ("0a:00:00:00:00:01", True)):
+        cluster.set(PORTS, PORT, port_security=mac)
+        assert (WrongPortSecurity in map(type, row_differences(cluster.session))) == drops

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.access.kinds.services import , Service
+from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.commands.diagnose.probes import ProbeTargets, _add_node_ports
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.network.control_plane.leaders import _ready_addresses, leader_endpoints
-from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, Backend
+from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, Backend, _Conditions
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import parse_line
 from tests.support.changed_rows import ChangedCluster
@@ -51,8 +51,8 @@ def test_probes_use_the_family_of_their_service() -> None:
 
 
 def test_two_leaders_in_different_families_are_two() -> None:
-    ready = (ready=True)
     backends = [
-        Backend(address, {}, pod, "", ready, True) for address, pod in (("172.18.0.2", "a"), ("fc00::3", "b"))
+        Backend(address, {}, pod, "", _Conditions(), True)
+        for address, pod in (("172.18.0.2", "a"), ("fc00::3", "b"))
     ]
     assert _ready_addresses(backends) == ("172.18.0.2", "fc00::3")

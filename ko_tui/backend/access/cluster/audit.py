@@ -17,6 +17,7 @@ from typing import ClassVar
 from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.ipsec_keys import hide_typed_key
 from ko_tui.backend.access.source import SourceInfo
 from ko_tui.i18n import tr
 from ko_tui.util.files import locked, state_path
@@ -66,15 +67,15 @@ class AuditLog(Struct, eq=False):
             "namespace": run.pod.namespace,
             "pod": run.pod.name,
             "container": run.pod.container,
-            "argv": list(run.argv),
+            "argv": list(map(hide_typed_key, run.argv)),
             "exit_code": run.exit_code,
             "duration_ms": round(run.duration_ms, 1),
             "decision": "allowed" if allowed else "refused",
         }
         if reason:
-            entry["reason"] = reason
+            entry["reason"] = hide_typed_key(reason)
         elif run.error:
-            entry["error"] = run.error
+            entry["error"] = hide_typed_key(run.error)
         # Only ASCII, so that a hostile name appears as escapes when the log is read in a terminal.
         return (json.dumps(entry, ensure_ascii=True) + "\n").encode()
 

@@ -59,7 +59,9 @@ class DeadRoute(Problem, frozen=True):
     many = N_("{count} routes are not used")
     evidence = "{seen}"
     effect = N_("Packets take another route, or are dropped.")
-    advice = N_("Correct its next hop: kubectl edit vpc {name}")
+    advice = N_(
+        "Correct its next hop: in OVN if it was added by hand, otherwise with kubectl edit vpc {name}"
+    )
     prefix: str
     hop: str
     seen: str

@@ -50,8 +50,10 @@ def _vips_without_policy(model: Model) -> list[str]:
     read = partial(model.cluster.rows, max_age=model.max_age(ROWS_MAX_AGE))
     vips: set[str] = set()
     for port in read("nb", SWITCH_PORTS, ("addresses", "port_security"), where=("port_security!=[]",)).value:
-        extra = _addresses(port, "port_security") - _addresses(port, "addresses")
-        vips.update(address for address in extra if parse_address(address))
+        own = _addresses(port, "addresses")
+        allowed = _addresses(port, "port_security")
+        if not any(map(parse_address, own - allowed)):  # otherwise one of the two columns is wrong
+            vips.update(filter(parse_address, allowed - own))
     if vips:
         for address_set in read("sb", "Address_Set", ("addresses",)).value:
             vips.difference_update(map(canonical_text, many(address_set["addresses"])))

@@ -146,9 +146,11 @@ class _PodPort:
         needed = {word for word in needed if MAC.fullmatch(word) or parse_networks(word)}
         allowed = set(map(_secured, _words(actual)))
         values = wrong_values("port_security", expected, actual)
-        if actual and not all(in_networks(word, ",".join(allowed)) for word in needed - allowed):
+        if actual and not _permits(allowed, needed):
             yield self._difference(WrongPortSecurity, **values)
-        elif expected and (not actual or (allowed - needed and not self._pod.ovn_annotation("aaps"))):
+        elif expected and (
+            _has_no_ip(allowed) or (allowed - needed and not self._pod.ovn_annotation("aaps"))
+        ):
             yield self._difference(NoPortSecurity, **values)
 
     def _dhcp_options(self, subnet: SubnetPorts) -> Iterator[Difference]:
@@ -240,6 +242,17 @@ def has_addresses(actual: Sequence[str], expected: str) -> bool:
 def _hosts(entries: Iterable[str]) -> set[str]:
     """Return the addresses of a port without their prefix lengths."""
     return {word.partition("/")[0] for word in _words(entries)}
+
+
+def _has_no_ip(allowed: set[str]) -> bool:
+    return all(map(MAC.fullmatch, allowed))
+
+
+def _permits(allowed: set[str], needed: set[str]) -> bool:
+    """Return whether port security passes all needed addresses. Without IP addresses, it checks only the MAC."""
+    if _has_no_ip(allowed):
+        return not any(map(MAC.fullmatch, needed - allowed))
+    return all(in_networks(word, ",".join(allowed)) for word in needed - allowed)
 
 
 def _secured(word: str) -> str:

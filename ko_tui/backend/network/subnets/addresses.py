@@ -63,7 +63,7 @@ class OutsideSubnet(AddressProblem, frozen=True):
     many = N_("{count} addresses are outside their subnet")
     effect = N_("The subnet's router does not reach this address.")
     advice = N_(
-        "Restore cidrBlock of Subnet {subnet}, or recreate {owner} with a new address ({interrupts_traffic})."
+        "Restore cidrBlock of Subnet {subnet}, or recreate {owner} with a new address ({interrupts_owner})."
     )
 
 
@@ -72,7 +72,7 @@ class GatewayAddress(AddressProblem, frozen=True):
     title = N_("{owner} has the gateway address of Subnet {subnet}")
     many = N_("{count} addresses conflict with a gateway")
     effect = N_("It cannot reach other subnets, and does not get the packets for this address.")
-    advice = N_("Recreate {owner} with another address ({interrupts_traffic}).")
+    advice = N_("Recreate {owner} with another address ({interrupts_owner}).")
 
 
 class ExcludedAddress(AddressProblem, frozen=True):
@@ -95,7 +95,7 @@ class DuplicateAddress(AddressProblem, frozen=True):
     many = N_("{count} addresses are assigned twice")
     evidence = "{seen}"
     effect = N_("If both use it, connections fail at random.")
-    advice = N_("Recreate one of the two with another address ({interrupts_traffic}).")
+    advice = N_("Recreate one of the two with another address ({interrupts_owner}).")
 
     @property
     def label(self) -> str:

@@ -92,6 +92,10 @@ class _EntranceSearch:
     def _no_entrance(self) -> NotTraceableError:
         port = self.request.dst_port
         key = self.destination.key
+        if not self.targets and self.destination.kind == "address":
+            return NotTraceableError(
+                tr("One address is IPv4, and the other IPv6."), tr("Use two of the same family.")
+            )
         if not self.targets:
             return no_common_family(self.destination)
         nodes = map(node_endpoint, self.cluster.objects(NODES))
@@ -104,7 +108,9 @@ class _EntranceSearch:
                     port=port,
                     protocol=protocol,
                 ),
-                tr("List the ports: kubectl get services -A"),
+                tr(
+                    "A port of the node itself is reached without OVN. To list the NodePorts: kubectl get services -A"
+                ),
             )
         is_rule = self.destination.kind == "service" and self.destination.name.startswith(
             RouterLBRule.service_prefix

@@ -374,8 +374,8 @@ def _check_probe_allowed(cluster: Cluster, address: str) -> None:
     )
     if not cluster.live or cluster.options.mode == "strict":
         advice = tr(
-            "ko-tui sends no ARP request to the physical network. Add the MAC address after the "
-            "destination: {address} MAC",
+            "ko-tui sends no ARP request to the physical network. Add the MAC address of {address} after the "
+            "destination.",
             address=address,
         )
         raise ProbeNotAllowedError(problem, advice)

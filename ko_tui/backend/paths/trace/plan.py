@@ -486,7 +486,7 @@ def _foreign_address_warning(source: Endpoint, address: str) -> str:
         return tr(
             "{ip} is not an address of {end}: the node forwards this packet, from outside.",
             ip=address,
-            end=source.key,
+            end=source.display_key,
         )
     return tr(
         "The source address {ip} is not one of {end}'s own ({own}).",
