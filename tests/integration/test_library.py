@@ -58,6 +58,7 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
     assert others <= {
         "ko_tui.errors",
         "ko_tui.i18n",
+        "ko_tui.interruptions",
         "ko_tui.catalog",
         "ko_tui.util",
         "ko_tui.util.bit_masks",

@@ -15,7 +15,6 @@ from ko_tui.backend.model.state.port_bindings import PortBindings
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.network.subnets.vlan_advice import vlan_advice
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, known_chassis, nodes_passed
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
@@ -46,6 +45,8 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
         str(port.tag),
     )
     if is_retagged and (vlan := _vlan_id(source, model)) != str(port.tag):
+        from ko_tui.backend.network.subnets.vlan_advice import vlan_advice  # loads the comparisons
+
         return verdict_finding(
             "other_vlan",
             Verdict.DROPPED,
