@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -72,8 +72,9 @@ class Nic(Port, frozen=True, cache_hash=True):
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         if not may_enter(model, self.endpoint):
             return ()
-        routes = (partial(lacks_default_route, model, self.endpoint, family) for family in (4, 6))
-        return [SlowRead(read, self.node) for read in (partial(pod_links, model, self.endpoint), *routes)]
+        reads: list[Callable[[], object]] = [partial(pod_links, model, self.endpoint)]
+        reads += (partial(lacks_default_route, model, self.endpoint, family) for family in (4, 6))
+        return [SlowRead(read, self.node) for read in reads]
 
     def in_model(self, model: Model) -> Self | None:
         endpoint = current_nic(model, self.endpoint)
