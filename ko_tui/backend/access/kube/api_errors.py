@@ -146,8 +146,8 @@ def _admission_error(message: str) -> ForbiddenError:
         next_step = tr("Shorten the command, for example with fewer rows or columns at once.")
     elif "ko-tui: this is not a known" in message:  # from the policy in guard/rbac.yaml
         next_step = tr(
-            "If an older ko-tui created the policy, apply the output of ko-tui rbac again, with the same profile"
-            " and namespaces."
+            "If an older ko-tui created the policy, apply it again with the same profile and namespaces:"
+            " ko-tui rbac --help"
         )
     return ForbiddenError(message, next_step, title=tr("Denied by an admission policy"))
 

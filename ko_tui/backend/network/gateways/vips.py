@@ -16,7 +16,7 @@ from ko_tui.backend.network.gateways.routes import ROUTES
 from ko_tui.backend.network.gateways.subnet_gateways import is_in_service
 from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus
 from ko_tui.i18n import N_
-from ko_tui.ovn.addresses import canonical_text, in_networks, parse_address
+from ko_tui.ovn.addresses import canonical_text, in_networks, ip_field, parse_address
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 
@@ -52,8 +52,9 @@ def _vips_without_policy(model: Model) -> list[str]:
     for port in read("nb", SWITCH_PORTS, ("addresses", "port_security"), where=("port_security!=[]",)).value:
         own = _addresses(port, "addresses")
         allowed = _addresses(port, "port_security")
-        if not any(map(parse_address, own - allowed)):  # otherwise one of the two columns is wrong
-            vips.update(filter(parse_address, allowed - own))
+        # If an own address is not allowed, one of the two columns is wrong in that IP family.
+        wrong = set(map(ip_field, filter(parse_address, own - allowed)))
+        vips.update(vip for vip in filter(parse_address, allowed - own) if ip_field(vip) not in wrong)
     if vips:
         for address_set in read("sb", "Address_Set", ("addresses",)).value:
             vips.difference_update(map(canonical_text, many(address_set["addresses"])))
