@@ -131,7 +131,7 @@ def _man_page() -> str:
             parents=[own],
             add_help=False,
             usage=tool_usage(name) if name in TOOLS else own.usage,
-            description=own.description,
+            description=f"{own.description}\n{own.epilog}".strip(),
         )
     page = Manpage(parser)
     page.date = ""

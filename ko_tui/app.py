@@ -331,7 +331,6 @@ def _load_settings(options: argparse.Namespace) -> Settings:
     settings.theme = options.theme or settings.theme
     configured_language = "" if settings.lang == "auto" else settings.lang
     settings.lang = pick_language(options.lang, configured_language, os.environ)
-    settings.mouse = settings.mouse and not options.no_mouse
     settings.start = first_mode(settings.start, options.snapshot)
     return settings
 

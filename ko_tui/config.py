@@ -18,6 +18,17 @@ FEW_COLOURS = frozenset(
     {"linux", "vt100", "vt102", "vt220", "ansi", "dumb", "xterm", "screen", "rxvt", "cygwin"}
 )
 _TYPE_NAMES = {bool: "true or false", int: "a number", str: "a quoted string", dict: "a table"}
+_REMOVED = frozenset(
+    {
+        "status_seconds",
+        "drops_seconds",
+        "openflow_seconds",
+        "ask_before_quit",
+        "show_quiet_stages",
+        "network_tests",
+    }
+)
+"""Settings of 0.2.0 that are ignored. Every file that was made from its template has them."""
 
 
 class ConfigError(UsageError):
@@ -37,7 +48,7 @@ class Settings(SimpleNamespace):
     ] = "auto"
     lang: Annotated[str, "Display language (--lang). auto uses the locale.", "auto en zh"] = "auto"
     mouse: Annotated[
-        bool, "Enable mouse support. Set to false to select text with the terminal (--no-mouse)."
+        bool, "Enable mouse support. Set to false to select text with the terminal (:mouse)."
     ] = True
     start: Annotated[
         str,
@@ -49,24 +60,16 @@ class Settings(SimpleNamespace):
         "Where y copies to, besides a file. auto: tmux, or else the terminal. osc52: the terminal.",
         "auto osc52 file",
     ] = "auto"
-    status_seconds: Annotated[int, "Refresh interval of the status screen, in seconds (at least 5)."] = 10
     network_tests: Annotated[
         str, "File of connectivity tests that the status screen checks; ko-tui test --write FILE makes one."
     ] = ""
-    drops_seconds: Annotated[int, "Refresh interval of the drops screen, in seconds (at least 2)."] = 5
     pod_columns: Annotated[
         str,
         "Columns of the pod list, such as KIND,NAME,IP,NODE. Empty: as many as fit. Press C to choose.",
     ] = ""
-    openflow_seconds: Annotated[
-        int,
-        "Refresh interval of OpenFlow flows and trace counters, in seconds. 0: only when you refresh them.",
-    ] = 0
     history_lines: Annotated[int, "Number of traces and commands to keep in the history. 0 disables it."] = (
         500
     )
-    ask_before_quit: Annotated[bool, "Confirm before quitting with q. :q always quits at once."] = True
-    show_quiet_stages: Annotated[bool, "Show stages that have no effect instead of folding them."] = False
     demo_hints: Annotated[bool, "In the demo, hint at the next fault to find."] = True
     central_contexts: Annotated[
         Mapping[str, str],
@@ -89,7 +92,7 @@ def config_path() -> Path:
 
 
 def load(path: Path | None = None) -> Settings:
-    """Return the settings in a file, or the defaults if there is no default file. Raises BadConfig."""
+    """Return the settings in a file, or the defaults if there is no default file. Raises ConfigError."""
     chosen = path or config_path()
     try:
         text = chosen.read_text(encoding="utf-8")
@@ -97,7 +100,7 @@ def load(path: Path | None = None) -> Settings:
         if path is not None:
             raise ConfigError(
                 tr("{path} does not exist.", path=path),
-                tr("To generate a template, run ko-tui config --print."),
+                tr("To generate a template, run ko-tui config --defaults."),
             ) from None
         return Settings()
     except (OSError, UnicodeDecodeError) as error:
@@ -111,7 +114,7 @@ def load(path: Path | None = None) -> Settings:
     except (tomllib.TOMLDecodeError, RecursionError) as error:
         raise ConfigError(
             tr("{chosen}: {error}.", chosen=chosen, error=reason_of(error)),
-            tr("It must be TOML; ko-tui config --print shows the format."),
+            tr("It must be TOML; ko-tui config --defaults shows the format."),
         ) from error
     return parse_settings(values, str(chosen))
 
@@ -124,8 +127,9 @@ def setting_docs() -> dict[str, tuple[str, list[str]]]:
 
 
 def parse_settings(values: Mapping[str, Any], origin: str) -> Settings:
-    """Return settings from plain values, each checked. Raises BadConfig that names ``origin`` and the setting."""
+    """Return settings from plain values, each checked. Raises ConfigError that names ``origin`` and the setting."""
     docs = setting_docs()
+    values = {name: value for name, value in values.items() if name not in _REMOVED}
     for name, value in values.items():
         if name not in docs:
             raise ConfigError(
@@ -162,12 +166,11 @@ def _check_value(name: str, value: Any, choices: list[str], origin: str) -> None
         )
 
 
-def format_settings(settings: Settings | None = None) -> str:
-    """Return the configuration file for these settings (default: the defaults), each with its documentation."""
-    current = settings or Settings()
-    lines = [f"# Configuration of ko-tui: {config_path()}", ""]
+def format_settings(settings: Settings, path: Path) -> str:
+    """Return the configuration file for these settings, each with its documentation."""
+    lines = [f"# Configuration of ko-tui: {path}", ""]
     for name, (description, choices) in setting_docs().items():
-        value = getattr(current, name)
+        value = getattr(settings, name)
         lines.append(f"# {description}")
         if choices:
             lines.append(f"# One of: {', '.join(choices)}")

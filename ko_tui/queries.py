@@ -200,7 +200,6 @@ QUERIES: dict[str, CommandEntry] = {
             "prod/api tcp 80": N_("Show which pods can connect to a pod"),
             "prod/api": N_("Show all open ports of a pod, and for whom"),
             "--from prod/api": N_("Show all that a pod can connect to"),
-            "web.default:80 -l role=client": N_("Check only the sources that have a label"),
             "-n kube-system": N_("Show a table for all Services of a namespace"),
         },
         all_namespaces=True,

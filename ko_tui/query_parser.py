@@ -12,7 +12,7 @@ from ko_tui.backend.commands.query import Query, Result
 from ko_tui.backend.commands.query_fields import QueryField, query_fields
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, join, tr
-from ko_tui.util.arguments import ARGUMENTS, GroupedParser
+from ko_tui.util.arguments import ARGUMENTS, OUTPUT, GroupedParser
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
 # argparse passes its errors as finished English sentences. These are matched, to be translated.
@@ -73,7 +73,7 @@ class QueryParser(GroupedParser):
             self._add_output_options(formats)
 
     def _add_output_options(self, formats: Sequence[str]) -> None:
-        add_option = partial(self.group().add_argument, dest="output_format")
+        add_option = partial(self.group(OUTPUT).add_argument, dest="output_format")
         format_help = tr("output format: {formats}", formats=", ".join(formats))
         add_option("-o", "--output", choices=formats, metavar="FORMAT", help=str(format_help))
         add_option("--json", action="store_const", const="json", help=str(tr("the same as -o json")))

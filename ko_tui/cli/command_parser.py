@@ -30,9 +30,11 @@ from ko_tui.queries import QUERIES
 from ko_tui.query_loader import load_query
 from ko_tui.query_parser import ArgumentsError, QueryParser
 from ko_tui.render.help_formatter import HelpFormatter, fold_help
+from ko_tui.util.regex import regex
 from ko_tui.util.suggestions import did_you_mean
 
 _HELP = {"--help", "-h"}
+_SENTENCE_END = regex(r"(?<=\.) |(?<=。)")
 
 
 class CommandParser(QueryParser):
@@ -56,18 +58,27 @@ class CommandParser(QueryParser):
 
 
 def help_parser(name: str) -> QueryParser:
-    """Return a parser with what the help of a command lists: its own options, and ``-n`` if that has an effect."""
+    """Return a parser with what the help of a command lists: its own options, and ``-n`` if that has an effect.
+
+    Only the first sentence of the description comes before the options, so that the daily ones fit on one screen.
+    """
     query_type = load_query(QUERIES[name])
     arguments = [_usage_of(field) for field in query_fields(query_type) if field.parameter.is_positional]
     usage = " ".join(["ko-tui", name, *arguments, "[OPTION ...]"])
     parser = QueryParser(f"ko-tui {name}", query_type, usage=usage, formatter_class=HelpFormatter)
-    parser.description = "\n".join(fold_help(tr(query_type.help()), get_terminal_size().columns - 2))
+    purpose, *details = _SENTENCE_END.split(tr(query_type.help()), maxsplit=1)
+    parser.description = _folded(purpose)
+    parser.epilog = _folded("".join(details))
     if "--namespace" in query_type.cluster_options:
         add_global_options(
             parser, NAMESPACE_OPTIONS if QUERIES[name].all_namespaces else NAMESPACE_OPTIONS[:1]
         )
     add_global_options(parser, optional_options(query_type.cluster_options))
     return parser
+
+
+def _folded(text: str) -> str:
+    return "\n".join(fold_help(text, get_terminal_size().columns - 2))
 
 
 def _usage_of(field: QueryField) -> str:

@@ -8,16 +8,12 @@ from typing import Annotated, ClassVar
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, TextResult, option
-from ko_tui.config import config_path, format_settings, load
+from ko_tui.config import Settings, config_path, format_settings, load
 
 
 class ShowConfig(Query[TextResult], frozen=True):
     """Show the configuration: every setting with what it does, its value, and the ids of all keys."""
 
-    current: Annotated[
-        bool, option("print the configuration as TOML (the default)", "--print", exclusive=True)
-    ] = False
-    path: Annotated[bool, option("print the path of the configuration file", exclusive=True)] = False
     defaults: Annotated[bool, option("print the default configuration", exclusive=True)] = False
     keys: Annotated[bool, option("print every key with its id for [keys]", exclusive=True)] = False
 
@@ -28,10 +24,10 @@ class ShowConfig(Query[TextResult], frozen=True):
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> TextResult:
         file = Path(options.config) if options.config else None
-        if self.path:
-            return TextResult(f"{file or config_path()}\n", ok=True)
         if self.keys:
             from ko_tui.cli.key_list import list_keys  # loads Textual
 
             return TextResult(list_keys(load(file).keys, frontend), ok=True)
-        return TextResult(format_settings(None if self.defaults else load(file)), ok=True)
+        return TextResult(
+            format_settings(Settings() if self.defaults else load(file), file or config_path()), ok=True
+        )

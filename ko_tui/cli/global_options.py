@@ -41,7 +41,10 @@ class GlobalOption(NamedTuple):
         )
 
 
-_CLUSTER = N_("cluster")
+_REQUESTS = N_("requests")
+_INSTALLATION = N_("installation")
+_HISTORY = N_("history")
+_DISPLAY = N_("display")
 _WRITE = N_("write access")
 
 NAMESPACE_OPTIONS = (
@@ -54,53 +57,16 @@ NAMESPACE_OPTIONS = (
     GlobalOption("--all-namespaces", N_("list all namespaces, which is the default without -n"), short="-A"),
 )
 COMMON_OPTIONS = (
-    GlobalOption("--kubeconfig", N_("path to the kubeconfig file"), "FILE", _CLUSTER),
-    GlobalOption("--context", N_("kubeconfig context to use"), "CONTEXT", _CLUSTER),
-    GlobalOption(
-        "--central-context",
-        N_("kubeconfig context where ovn-central runs, if in another cluster"),
-        "CONTEXT",
-        _CLUSTER,
-    ),
-    GlobalOption(
-        "--central-namespace",
-        N_("namespace of ovn-central, if it has its own (default: detected)"),
-        "NAMESPACE",
-        _CLUSTER,
-    ),
+    GlobalOption("--context", N_("kubeconfig context to use"), "CONTEXT"),
+    GlobalOption("--kubeconfig", N_("path to the kubeconfig file"), "FILE"),
     *NAMESPACE_OPTIONS,
-    GlobalOption(
-        "--kube-ovn-namespace",
-        N_("namespace of Kube-OVN (default: KUBE_OVN_NS, else detected)"),
-        "NAMESPACE",
-        _CLUSTER,
-        default=None,
-    ),
-    GlobalOption("--as", N_("user to impersonate"), "USER", _CLUSTER, attribute="as_user"),
-    GlobalOption("--as-group", N_("group to impersonate; may be repeated"), "GROUP", _CLUSTER, repeated=True),
-    GlobalOption("--as-uid", N_("UID to impersonate"), "UID", _CLUSTER),
-    GlobalOption(
-        "--request-timeout",
-        N_("time limit for a request (default: 60s) and a read in a pod (8s)"),
-        "TIME",
-        _CLUSTER,
-    ),
     GlobalOption(
         "--snapshot",
         N_("read a snapshot, a database file (repeat for both), or their folder"),
         "FILE",
-        _CLUSTER,
         repeated=True,
     ),
-    GlobalOption(
-        "--history",
-        N_("an earlier snapshot, for a longer history; may be repeated"),
-        "FILE",
-        _CLUSTER,
-        repeated=True,
-    ),
-    GlobalOption("--demo", N_("read the built-in demo snapshot"), group=_CLUSTER),
-    GlobalOption("--no-cache", N_("do not read or write the disk cache of OVN's databases"), group=_CLUSTER),
+    GlobalOption("--demo", N_("read the built-in demo snapshot")),
     GlobalOption(
         "--allow-write",
         N_("allow commands that change the cluster; each asks for confirmation"),
@@ -110,8 +76,48 @@ COMMON_OPTIONS = (
         "--read-only-strict", N_("block active probes and all but a short list of commands"), group=_WRITE
     ),
     GlobalOption("--yes", N_("confirm a change to this target without a prompt"), "TARGET", _WRITE),
-    GlobalOption("--lang", N_("language of the output (default: from the locale)"), choices=LANGUAGES),
-    GlobalOption("--config", N_("configuration file"), "FILE"),
+    GlobalOption("--as", N_("user to impersonate"), "USER", _REQUESTS, attribute="as_user"),
+    GlobalOption(
+        "--as-group", N_("group to impersonate; may be repeated"), "GROUP", _REQUESTS, repeated=True
+    ),
+    GlobalOption("--as-uid", N_("UID to impersonate"), "UID", _REQUESTS),
+    GlobalOption(
+        "--request-timeout",
+        N_("time limit for a request (default: 60s) and a read in a pod (8s)"),
+        "TIME",
+        _REQUESTS,
+    ),
+    GlobalOption("--no-cache", N_("do not read or write the disk cache of OVN's databases"), group=_REQUESTS),
+    GlobalOption(
+        "--kube-ovn-namespace",
+        N_("namespace of Kube-OVN (default: KUBE_OVN_NS, else detected)"),
+        "NAMESPACE",
+        _INSTALLATION,
+        default=None,
+    ),
+    GlobalOption(
+        "--central-context",
+        N_("kubeconfig context where ovn-central runs, if in another cluster"),
+        "CONTEXT",
+        _INSTALLATION,
+    ),
+    GlobalOption(
+        "--central-namespace",
+        N_("namespace of ovn-central, if it has its own (default: detected)"),
+        "NAMESPACE",
+        _INSTALLATION,
+    ),
+    GlobalOption(
+        "--history",
+        N_("an earlier snapshot, for a longer history; may be repeated"),
+        "FILE",
+        _HISTORY,
+        repeated=True,
+    ),
+    GlobalOption(
+        "--lang", N_("language of the output (default: from the locale)"), group=_DISPLAY, choices=LANGUAGES
+    ),
+    GlobalOption("--config", N_("configuration file"), "FILE", _DISPLAY),
 )
 """Every command takes these, before or after its name."""
 
@@ -121,18 +127,26 @@ CONTINUE_IN = GlobalOption(
     "CONTEXT",
 )
 AT = GlobalOption(
-    "--at", N_("use the OVN databases of an earlier time: 20m, 14:03:22, or the number of a change"), "TIME"
+    "--at",
+    N_("use the OVN databases of an earlier time: 20m, 14:03:22, or the number of a change"),
+    "TIME",
+    _HISTORY,
 )
-LARGE = GlobalOption("--large", N_("read a database log of more than 100 MB without confirmation"))
+LARGE = GlobalOption(
+    "--large", N_("read a database log of more than 100 MB without confirmation"), group=_HISTORY
+)
 
 SCREEN_OPTIONS = (
     *COMMON_OPTIONS,
     CONTINUE_IN,
     AT,
-    GlobalOption("--command", N_("run this : command at the start, such as 'why prod/api'"), "COMMAND"),
-    GlobalOption("--dashboard", N_("show only Status, for a wall display")),
-    GlobalOption("--no-mouse", N_("disable mouse support")),
-    GlobalOption("--theme", N_("theme name; ansi uses the colours of the terminal"), "THEME", default=None),
+    GlobalOption(
+        "--command", N_("run this : command at the start, such as 'why prod/api'"), "COMMAND", _DISPLAY
+    ),
+    GlobalOption("--dashboard", N_("show only Status, for a wall display"), group=_DISPLAY),
+    GlobalOption(
+        "--theme", N_("theme name; ansi uses the colours of the terminal"), "THEME", _DISPLAY, default=None
+    ),
 )
 
 _VALUE_FLAGS = frozenset(flag for option in SCREEN_OPTIONS if option.takes_value for flag in option.flags) | {

@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.model.names.syntax import kind_of
+from ko_tui.backend.paths.trace.request import SETTINGS
 from ko_tui.cli.global_options import find_command
 from ko_tui.errors import KoError
 from ko_tui.query_parser import QueryParser
@@ -28,7 +29,7 @@ _WITHOUT_VALUE = ("--tcp", "--udp", "--sctp", "--icmp", "--show-labels", "--no-h
 
 def accepted_args(parser: QueryParser, args: Sequence[str]) -> list[str] | None:
     """Return the arguments, rewritten if the command needs that; None if it accepts no form of them."""
-    rewritten = _without_foreign_options(parser, args)
+    rewritten = _without_foreign_options(parser, _with_packet_fields(parser, args))
     forms = (list(args), rewritten, _with_joined_kind(rewritten))
     return next((form for form in forms if _accepts(parser, form)), None)
 
@@ -39,6 +40,15 @@ def _accepts(parser: QueryParser, args: list[str]) -> bool:
     except KoError:
         return False
     return True
+
+
+def _with_packet_fields(parser: QueryParser, args: Sequence[str]) -> list[str]:
+    """Turn options such as ``--ttl 1`` into words such as ``ttl=1``, if the command takes a connection."""
+    if "words" not in parser.query_type.__struct_fields__:
+        return list(args)
+    flags = {f"--{setting.option}" for setting in SETTINGS} - {*parser.flags}
+    fields, rest = _take_options(args, flags)
+    return [*rest, *(f"{flag.removeprefix('--')}={value}" for flag, value in fields.items())]
 
 
 def _without_foreign_options(parser: QueryParser, args: Sequence[str]) -> list[str]:

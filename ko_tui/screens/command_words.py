@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from ko_tui.backend.commands.query_fields import query_fields
 from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS
-from ko_tui.backend.paths.trace.request import SETTINGS
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address
@@ -28,7 +27,7 @@ class ScreenOption(NamedTuple):
 SCREEN_FLAGS: Mapping[str, Sequence[str]] = {
     "status": ["--watch"],
     "pods": ["-n", "-l", "-k", "--by", "--problems"],
-    "trace": ["-n", *(f"--{setting.option}" for setting in SETTINGS), "-v"],
+    "trace": ["-n", "--backend", "--ct", "--select-id", "--engine", "-v"],
     "reach": ["-n", "--from", "--to", "--by", "--all", "--all-nodes"],
     "changes": ["-n", "--since", "--all", "--effects"],
     "drops": ["--all", "--watch"],
@@ -181,7 +180,7 @@ def option_names(mode: str, typed: str) -> list[str]:
 
 
 def trace_line(words: GivenWords) -> str:
-    """Return the options of ``ko-tui trace`` as the line of a packet: ``--ttl 1`` is ``ttl=1``."""
+    """Return the options of ``ko-tui trace`` as the line of a packet: ``--ct new`` is ``ct=new``."""
     packet = words.rest.split()
     if namespace := words.value("-n"):
         packet = [word for word in packet if word not in ("->", "to", "→")]

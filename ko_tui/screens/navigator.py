@@ -92,15 +92,12 @@ class Navigator:
             screen.notices.explain_key(tr("This is the first screen. Press q to quit."))
 
     def action_leave(self) -> None:
-        """Quit, after a confirmation if the settings require one."""
+        """Quit, after a confirmation."""
         app = self._screen.app
 
         def quit_if(confirmed: bool | None) -> None:
             if confirmed:
                 app.exit(0)
 
-        if self._screen.ko.settings.ask_before_quit:
-            dialog = Choice(tr("Quit ko-tui?"), tr("Enter or q: quit. Esc: cancel."), accept_key="q")
-            app.push_screen(dialog, quit_if)
-        else:
-            app.exit(0)
+        dialog = Choice(tr("Quit ko-tui?"), tr("Enter or q: quit. Esc: cancel."), accept_key="q")
+        app.push_screen(dialog, quit_if)

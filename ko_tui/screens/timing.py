@@ -27,5 +27,8 @@ class Timing(NamedTuple):
     progress_delay: float = 1.0
     """From the start of a task until it shows its progress, and Esc stops it."""
 
+    status_refresh: float = 10.0
+    """Between two readings of Status while it is in use."""
+
     start_task: Callable[[Callable[[], None], str], None] = start_thread
     """Starts a task, given its function and a thread name."""

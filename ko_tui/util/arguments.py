@@ -10,6 +10,7 @@ from ko_tui.i18n import N_, tr
 
 ARGUMENTS = N_("arguments")
 OPTIONS = N_("options")
+OUTPUT = N_("output")
 
 
 class GroupedParser(argparse.ArgumentParser):
@@ -19,7 +20,7 @@ class GroupedParser(argparse.ArgumentParser):
         super().__init__(prog, add_help=False, **settings)
         self._groups_by_title: dict[str, argparse._ArgumentGroup] = {}
         self.group(ARGUMENTS)
-        self.group().add_argument("-h", "--help", action="help", help=str(tr("show this help")))
+        self.group().add_argument("-h", "--help", action="help", help=argparse.SUPPRESS)
 
     @property
     def flags(self) -> Collection[str]:
@@ -27,7 +28,7 @@ class GroupedParser(argparse.ArgumentParser):
         return self._option_string_actions.keys()
 
     def group(self, title: str = "") -> argparse._ArgumentGroup:
-        """Return the group under an English heading; for "" that of the general options."""
+        """Return the group under an English heading; for "" that of the options in daily use."""
         title = title or OPTIONS
         if title not in self._groups_by_title:
             self._groups_by_title[title] = self.add_argument_group(str(tr(title)))

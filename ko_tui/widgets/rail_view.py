@@ -66,14 +66,14 @@ class RailView(LineView, inherit_bindings=False):
     class Refitted(Message):
         """The rows were fitted to a new size, so other stages may be folded now."""
 
-    def __init__(self, rail: Rail, *, unfolded: bool = False, id: str | None = None) -> None:
+    def __init__(self, rail: Rail, *, id: str | None = None) -> None:
         super().__init__(id=id)
         self.rail = rail
         self.rows: list[RailRow] = []
         self.counts: Mapping[int, FlowCount] | None = (
             None  # packets of each stage's flow, by the stage's index
         )
-        self._unfolded: bool | None = unfolded or None  # None: as the height allows
+        self._unfolded: bool | None = None  # None: as the height allows
         self._revealed: set[int] = set()  # folded stages that are shown anyway
         self._followed = (-1, "")  # a stage, and the register that was marked there
 

@@ -65,10 +65,10 @@ def _growth(count: FlowCount) -> str:
 class FoldingList(LineView, Generic[RowKey]):
     """Rows of a trace. Stages without effect are folded, unless ``open_quiet`` is set."""
 
-    def __init__(self, *, id: str | None = None, open_quiet: bool = False) -> None:
+    def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
         self.rows: list[TraceRow[RowKey]] = []
-        self.open_quiet = open_quiet
+        self.open_quiet = False
         self.opened: set[RowKey] = set()  # the keys of the folds that the user expanded
         self.counts: Mapping[RowKey, FlowCount] | None = None  # packets of each flow, if counting is on
 
@@ -154,8 +154,8 @@ class StepList(FoldingList[tuple[int, int]]):
     commands: ClassVar[tuple[Command, ...]] = (*QUIET, *MOVES)
     BINDINGS = bindings(QUIET)
 
-    def __init__(self, *, id: str | None = None, open_quiet: bool = False) -> None:
-        super().__init__(id=id, open_quiet=open_quiet)
+    def __init__(self, *, id: str | None = None) -> None:
+        super().__init__(id=id)
         self.trace: DatapathTrace | None = None
 
     def show(self, trace: DatapathTrace, stage: int = -1) -> None:

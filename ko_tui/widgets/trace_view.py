@@ -47,9 +47,9 @@ class SizedText(Widget):
 class TraceView(Container):
     """The rail beside or above the selected stage. Without room for a panel, the state is on the lower borders."""
 
-    def __init__(self, rail: Rail, *, unfolded: bool) -> None:
+    def __init__(self, rail: Rail) -> None:
         super().__init__(classes="panes")
-        self.rail_view = RailView(rail, unfolded=unfolded, id="stages")
+        self.rail_view = RailView(rail, id="stages")
         self._card = SizedText(self._card_lines, id="card")
         self._state = SizedText(self._state_lines, id="state")
         self._path_panel = Panel(self.rail_view, id="path-panel")

@@ -10,7 +10,7 @@ import pytest
 
 START = "import os, signal, sys, threading\n"
 PRESS = "os.kill(os.getpid(), signal.SIGINT)"
-RUN = "import runpy; sys.argv = ['ko-tui', 'config', '--path']; runpy.run_module('ko_tui', run_name='__main__')\n"
+RUN = "import runpy; sys.argv = ['ko-tui', 'config', '--defaults']; runpy.run_module('ko_tui', run_name='__main__')\n"
 
 
 def interrupted(program: str) -> tuple[int, str]:

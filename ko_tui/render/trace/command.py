@@ -33,8 +33,8 @@ from ko_tui.util.escaping import visible
 def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Iterator[Block]:
     """Yield the output for any result of ``trace``."""
     match report:
-        case TraceReport() if query.prints_raw:
-            yield from _raw_output(report.trace, query)
+        case TraceReport() if query.raw:
+            yield from _raw_output(report.trace)
         case TraceReport():
             yield from _explained_output(report.trace, query, page)
         case FlowsReport():
@@ -68,23 +68,22 @@ def _unsent_output(report: UnsentReport) -> Iterator[Block]:
     yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
 
 
-def _raw_output(result: TraceResult, query: TraceOptions) -> Iterator[Block]:
+def _raw_output(result: TraceResult) -> Iterator[Block]:
     """Yield the output of ovn-trace, and that of ofproto/trace."""
     for part in result.parts:
-        yield Verbatim(part.printed if query.needs_ovn_trace else part.flows.trace.text)
+        yield Verbatim(part.flows.trace.text)
     if result.datapath is not None:
         yield Verbatim(f"\n{result.datapath.text}")
 
 
 def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> Iterator[Block]:
     explained = result.whole
-    is_verbose = query.verbose or query.objects
     yield verdict_line(explained, result.return_path)
     if result.return_path is not None:
         yield [return_path_piece(result.return_path)]
     yield from entry_point_lines(result)
     yield from note_lines(explained)
-    if is_verbose:
+    if query.verbose:
         from ko_tui.render.trace.stages import trace_lines  # a plain trace lists no stages
 
         yield from trace_lines(explained, page.width)
@@ -95,8 +94,8 @@ def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> I
         from ko_tui.render.openflow import datapath_lines  # only --ovs needs it
 
         yield from [BLANK, *datapath_lines(result.datapath, everything=False)]
-    commands = command_lines(result, next_steps=not query.why_not, commands=is_verbose)
-    if is_verbose:
+    commands = command_lines(result, next_steps=not query.why_not, commands=query.verbose)
+    if query.verbose:
         yield Unfolded(commands)
     else:
         yield Unfolded(commands[1:])  # without the blank line before them

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from ko_tui.screens.links import ObjectLookup
 
 FIRST_SECONDS = 2.0  # until the second reading, which is the first with rates
-MIN_SECONDS = 2  # between two readings
+REFRESH_SECONDS = 5  # between two readings
 NODES_PER_TURN = 16
 IDLE_SECONDS = 20.0  # between two readings while no key is pressed
 TREND_SECONDS = 60
@@ -134,12 +134,12 @@ class DropsScreen(RuleScreen[RuleDrops]):
             return run_query(self, Drops(previous=self.drops, max_nodes=NODES_PER_TURN), session, cancel)
 
     def refresh_interval(self) -> float:
-        """Return the configured interval, once there are rates. A snapshot is not refreshed."""
+        """Return the usual interval, once there are rates. A snapshot is not refreshed."""
         if self.session is not None and not self.session.live:
             return 0
         if self.drops is not None and self.drops.seconds is None:
             return FIRST_SECONDS
-        return max(MIN_SECONDS, self.ko.settings.drops_seconds)
+        return REFRESH_SECONDS
 
     def idle_interval(self) -> float:
         return IDLE_SECONDS

@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
-MIN_REFRESH_SECONDS = 5
 MAX_DESCRIBED_FLOWS = 10_000  # with more, the filter searches only the raw flows and the names in them
 
 
@@ -83,10 +82,6 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     def crumbs(self) -> Sequence[str]:
         return (self.node,)
-
-    def refresh_interval(self) -> float:
-        seconds = self.ko.settings.openflow_seconds
-        return max(MIN_REFRESH_SECONDS, seconds) if seconds else 0
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> LoadedDump:
         previous = self.dump

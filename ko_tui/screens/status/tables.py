@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.commands.status.model import Health
     from ko_tui.backend.commands.status.overview import Overview
 
-MIN_REFRESH_SECONDS = 5
 PAUSE = Command("status.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",))
 FIND = Command("status.filter", Shortcut.FILTER, N_("Find; n: next, N: previous"), N_("/find"))
 
@@ -76,7 +75,7 @@ class OverviewScreen(BaseScreen):
             self.set_timer(self.ko.timing.connections_delay, start)
 
     def refresh_interval(self) -> float:
-        return max(MIN_REFRESH_SECONDS, self.ko.settings.status_seconds)
+        return self.ko.timing.status_refresh
 
     def raw_text(self) -> tuple[str, str]:
         """Return the output of the database servers, followed by all collected data as JSON."""

@@ -7,13 +7,10 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.trace.ofproto_counts import LiveCounts, live_counts
 from ko_tui.i18n import tr
-from ko_tui.screens.pacing import busy_seconds, is_shown
 from ko_tui.screens.worker import WorkerScreen
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
-
-MIN_REFRESH_SECONDS = 5
 
 
 class PacketCounters:
@@ -33,22 +30,6 @@ class PacketCounters:
             self._show,
             label=tr("counting packets"),
         )
-
-    def repeat(self, count: Callable[[], None]) -> None:
-        """Call ``count`` at the configured interval, while counters are shown and the screen is idle."""
-        screen = self._screen
-
-        def count_if_shown() -> None:
-            if (
-                is_shown(screen)
-                and self.current is not None
-                and not screen.tasks
-                and not busy_seconds(screen)
-            ):
-                count()
-
-        if seconds := screen.ko.settings.openflow_seconds:
-            screen.set_interval(max(MIN_REFRESH_SECONDS, seconds), count_if_shown)
 
     def _show(self, counts: LiveCounts) -> None:
         self.current = counts

@@ -68,7 +68,7 @@ class DatapathScreen(BaseScreen):
         return self.result.datapath
 
     def body(self) -> Iterable[Widget]:
-        steps = StepList(id="stages", open_quiet=self.ko.settings.show_quiet_stages)
+        steps = StepList(id="stages")
         yield Static(id="verdict", markup=False)
         with Container(classes="panes"):
             yield Panel(steps, title=tr("OpenFlow tables"), id="steps-panel")
@@ -83,7 +83,6 @@ class DatapathScreen(BaseScreen):
 
     def set_up(self) -> None:
         self._show(self._stage)
-        self.counters.repeat(self.action_counts)
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:

@@ -119,7 +119,7 @@ class TraceScreen(VerdictScreen):
 
     def body(self) -> Iterable[Widget]:
         yield Static(id="verdict", markup=False)
-        yield TraceView(make_rail(self.result.whole), unfolded=self.ko.settings.show_quiet_stages)
+        yield TraceView(make_rail(self.result.whole))
 
     @property
     def trace_view(self) -> TraceView:
@@ -142,7 +142,6 @@ class TraceScreen(VerdictScreen):
         self.trace_view.show(self.stages.rail)
         self.show_verdict()
         note_trace(self, self.result.plan)
-        self.counters.repeat(self.action_counts)
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:

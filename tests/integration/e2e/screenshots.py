@@ -84,7 +84,7 @@ def main(directory: Path) -> None:
                 terminal.wait("OVN allows", "Ingress rule 1 allows")
                 shot(terminal, directory / f"reach-{size}.svg", "ko-tui: who can connect, and why not", width)
             server = ssh.serve(Path(home) / f"ssh-{size}")
-            far = server.argv(Path(home), {"KUBECONFIG": str(lab.kubeconfig), **ALL_COLOURS}, "--no-mouse")
+            far = server.argv(Path(home), {"KUBECONFIG": str(lab.kubeconfig), **ALL_COLOURS})
             with Terminal(far, Path(home), width=width, height=height, environment=ALL_COLOURS) as terminal:
                 terminal.wait("client", "10.16.0.10")
                 terminal.keys("4")

@@ -39,7 +39,9 @@ from tests.integration.screens.recorded import open_recorded
 
 DEADLINE = float(os.environ.get("KO_TUI_TEST_DEADLINE", "60"))
 
-TIMING = Timing(first_paint=0.01, reaction=0.0, connections_delay=3600.0, progress_delay=3600.0)
+TIMING = Timing(
+    first_paint=0.01, reaction=0.0, connections_delay=3600.0, progress_delay=3600.0, status_refresh=3600.0
+)
 """Tests press a key when its target is there. The network column of Pods does not change at a random moment."""
 ALL_POD_STATES = TIMING._replace(connections_delay=0.01)
 
@@ -236,7 +238,6 @@ def running() -> Running:
         timing: Timing = TIMING,
     ) -> AsyncIterator[Driven]:
         messages: list[Message] = []
-        settings = settings or Settings(status_seconds=3600)  # each refresh lengthens the trends of Status
         app = KoTuiApp(open_session, settings=settings, dashboard=dashboard, timing=timing)
         async with app.run_test(size=size, message_hook=messages.append) as pilot:
             driven = Driven(app, pilot, messages)

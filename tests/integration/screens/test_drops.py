@@ -118,7 +118,7 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
     )
     monkeypatch.setattr(Cluster, "live", True)
     monkeypatch.setattr("ko_tui.screens.drops.counters.FIRST_SECONDS", 0.01)
-    monkeypatch.setattr("ko_tui.screens.drops.counters.MIN_SECONDS", 0.01)
+    monkeypatch.setattr("ko_tui.screens.drops.counters.REFRESH_SECONDS", 0.01)
     return found
 
 
@@ -130,7 +130,7 @@ def drops_read(driven: Driven) -> int:
 async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
     running: Running, counting: Counting
 ) -> None:
-    settings = Settings(start="drops", drops_seconds=0)
+    settings = Settings(start="drops")
     async with running((160, 48), open_session=open_model, settings=settings) as driven:
         await driven.until(lambda: drops_read(driven) > 3)
         await driven.sees("5.0/s", "▁█")

@@ -371,7 +371,9 @@ async def test_lists_move_by_arrows_pages_and_as_in_vim(running: Running) -> Non
 @pytest.mark.e2e
 @pytest.mark.skipif(bool(why_unavailable()), reason="no tmux")
 def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -> None:
-    with Terminal([*PROGRAM, ON_MODEL, "--no-mouse"], tmp_path) as terminal:
+    settings = tmp_path / "config.toml"
+    settings.write_text("mouse = false")
+    with Terminal([*PROGRAM, ON_MODEL, "--config", str(settings)], tmp_path) as terminal:
         terminal.wait("client", "snapshot")
         assert terminal.flag("mouse_any_flag") == "0"
         terminal.type(":mouse")

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.config import ConfigError, format_settings, parse_settings, resolve_theme
+from ko_tui.config import ConfigError, Settings, format_settings, parse_settings, resolve_theme
 from ko_tui.render.glyphs import ASCII, UNICODE, use_glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import cut, plain
@@ -111,7 +113,7 @@ def test_few_colours_and_no_color_mean_the_terminals_own() -> None:
 def test_every_setting_is_documented_and_its_documentation_is_a_valid_file() -> None:
     import tomllib
 
-    parse_settings(tomllib.loads(format_settings()), "printed")
+    parse_settings(tomllib.loads(format_settings(Settings(), Path("config.toml"))), "printed")
     for values, words in (
         ({"themee": "x"}, "themee"),
         ({"mouse": "yes"}, "true or false"),

@@ -266,8 +266,7 @@ async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPat
 
 async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
     looked = Looked()
-    settings = Settings(status_seconds=5)
-    async with running((100, 30), open_session=looked.open, settings=settings, dashboard=True) as driven:
+    async with running((100, 30), open_session=looked.open, dashboard=True) as driven:
         assert isinstance(driven.app.screen, StatusScreen)
         await driven.press("2", "f3", "6", "colon", "s", "y")
         assert driven.app.current_mode == "status" and isinstance(driven.app.screen, StatusScreen)

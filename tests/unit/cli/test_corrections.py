@@ -45,6 +45,8 @@ def test_correction(typed: str, suggested: str, capsys: pytest.CaptureFixture[st
 @pytest.mark.parametrize(
     ("typed", "suggested"),
     [
+        ("trace a --ttl 1 b --src-ip=10.0.0.1 --ct new", "trace a b --ct new ttl=1 src-ip=10.0.0.1"),
+        ("follow a b --family 6", "follow a b family=6"),
         ("trace a b:53 --protocol udp", "trace a b:53 udp"),
         ("trace --port=53 --to b --udp --from a", "trace a b udp 53"),
         ("reach db --from web --port 5432", "reach db --from web 5432"),

@@ -12,7 +12,7 @@ from rich.cells import cell_len
 from docs import reference
 from ko_tui.cli.command_parser import CommandParser, parse_command
 from ko_tui.cli.help import overview
-from ko_tui.i18n import set_language
+from ko_tui.i18n import set_language, tr
 from ko_tui.queries import QUERIES
 from tests.support.folders import ROOT
 
@@ -37,6 +37,17 @@ def test_the_help_starts_with_valid_examples(name: str) -> None:
     assert first_paragraph.count(f"  ko-tui {name}") == len(QUERIES[name].examples) > 0
     for arguments in QUERIES[name].examples:
         parse_command(name, [], shlex.split(arguments))
+
+
+@pytest.mark.parametrize("lang", ["en", "zh"])
+@pytest.mark.parametrize("name", QUERIES)
+def test_the_daily_options_are_on_the_first_screen(
+    name: str, lang: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    before, heading, after = CommandParser(name).format_help().partition(f"\n{tr('options')}:")
+    daily = before + heading + after.partition("\n\n")[0]
+    assert not heading or len(daily.splitlines()) <= 24
 
 
 def test_the_generated_files_are_current(monkeypatch: pytest.MonkeyPatch) -> None:

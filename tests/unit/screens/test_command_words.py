@@ -65,7 +65,7 @@ def test_a_date_with_its_time_is_one_value() -> None:
 
 
 def test_the_options_of_a_trace_set_its_packet() -> None:
-    line = trace_line(read_words("trace", "-n prod api svc/web tcp 80 --ttl 1 --ct new --ct est,rpl -v"))
+    line = trace_line(read_words("trace", "-n prod api svc/web tcp 80 ttl=1 --ct new --ct est,rpl -v"))
     assert parse_line(line) == parse_line("prod/api svc/prod/web tcp 80 ttl=1 ct=new;est,rpl")
 
 

@@ -38,7 +38,7 @@ def test_the_exact_text_and_a_delivered_packet_gives_0(
     backup: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     run = recorded("trace-pod-pod-same-node-icmp")
-    assert main([*arguments(backup, run), "--format", "ovn-trace"]) == 0
+    assert main([*arguments(backup, run), "--raw"]) == 0
     assert capsys.readouterr().out == run["stdout"]
 
 
@@ -58,12 +58,12 @@ def test_json_holds_the_near_misses(backup: Path, capsys: pytest.CaptureFixture[
 
 
 def test_a_wrong_microflow_is_a_usage_error(backup: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["trace", "--snapshot", str(backup), "--microflow", "nonsense", "--format", "explained"]) == 2
+    assert main(["trace", "--snapshot", str(backup), "--microflow", "nonsense"]) == 2
     assert "nonsense is not a field of this OVN version" in capsys.readouterr().err
 
 
 def test_an_empty_microflow_is_a_microflow(backup: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["trace", "--snapshot", str(backup), "--microflow", "", "--format", "ovn-trace"]) == 2
+    assert main(["trace", "--snapshot", str(backup), "--microflow", "", "--raw"]) == 2
     assert capsys.readouterr().out.startswith("error parsing flow: a constant is missing at the end")
 
 

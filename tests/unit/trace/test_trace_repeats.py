@@ -51,7 +51,7 @@ def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     one = found["default/client"]
     assert (one.reached, one.partly, one.why) == (False, True, diagnosis.headline)
     assert one.key == diagnosis.reason_key == "first_connection"
-    assert main([ON_MODEL, "trace", *line.split(), "--one-way"]) == 1
+    assert main([ON_MODEL, "trace", *line.split()]) == 1
 
 
 @pytest.mark.parametrize(

@@ -30,11 +30,13 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
+from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.files import check_free
 
 _STDOUT = "-"
 _FLUSH_SECONDS = 0.25
-_OUTPUT = N_("output")
+
+_CAPTURE = N_("what to capture")
 
 
 class ListedPacket(Struct, frozen=True):
@@ -54,9 +56,11 @@ class Tcpdump(Query[Result], frozen=True):
         str, argument("[NAMESPACE/]POD[@NETWORK], deploy/NAME or node/NAME", metavar="ENDPOINT")
     ]
     filter: Annotated[tuple[str, ...], argument("such as: tcp port 80 and host 10.16.0.5")] = ()
-    also: Annotated[tuple[str, ...], option("another endpoint; may be repeated", metavar="ENDPOINT")] = ()
+    also: Annotated[
+        tuple[str, ...], option("another endpoint; may be repeated", metavar="ENDPOINT", group=_CAPTURE)
+    ] = ()
     count: Annotated[int, option("stop after this many packets per endpoint", "-c")] = 0
-    seconds: Annotated[int, option("stop after this time")] = DEFAULT_SECONDS
+    seconds: Annotated[int, option("stop after this time", group=_CAPTURE)] = DEFAULT_SECONDS
     snaplen: Annotated[
         int,
         option(
@@ -64,21 +68,24 @@ class Tcpdump(Query[Result], frozen=True):
             "-s",
             "--snaplen",
             "--snapshot-length",
+            group=_CAPTURE,
         ),
     ] = SNAPLEN
     interface: Annotated[
         str, option("interface, or any (default: that of the pod)", "-i", metavar="NAME")
     ] = ""
-    direction: Annotated[Literal["", "in", "out", "inout"], option("", "-Q")] = ""
+    direction: Annotated[
+        Literal["", "in", "out", "inout"], option("capture only this direction", "-Q", group=_CAPTURE)
+    ] = ""
     write: Annotated[str, option("write a pcap file; - writes to a pipe", "-w", metavar="FILE")] = ""
-    force: Annotated[bool, option("overwrite FILE")] = False
-    macs: Annotated[bool, option("show MAC addresses", "-e", group=_OUTPUT)] = False
-    hex: Annotated[bool, option("show packet bytes", "-x", "-X", "-A", group=_OUTPUT)] = False
+    force: Annotated[bool, option("overwrite FILE", group=OUTPUT)] = False
+    macs: Annotated[bool, option("show MAC addresses", "-e", group=OUTPUT)] = False
+    hex: Annotated[bool, option("show packet bytes", "-x", "-X", "-A", group=OUTPUT)] = False
     time: Annotated[
         TimeFormat,
         option(
             "none (-t), epoch (-tt), delta (-ttt: since the last), date (-tttt), since (-ttttt: the first)",
-            group=_OUTPUT,
+            group=OUTPUT,
         ),
     ] = "clock"
 

@@ -20,13 +20,15 @@ from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, W
 from ko_tui.backend.model.finding import Finding, Severity, unread
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.util.clock import now, to_record
 from ko_tui.util.durations import parse_duration
 from ko_tui.util.escaping import utc_time
 
 _DAY = 86400
 _MIN_INTERVAL = 1.0
+
+_LOAD = N_("load on the cluster")
 
 
 class DropsResult(Result, frozen=True):
@@ -80,11 +82,11 @@ class Drops(Query[DropsResult | Result], frozen=True):
     duration: Annotated[
         str, option("count the drops for this duration: 30s, 5m", "--for", metavar="TIME")
     ] = ""
-    interval: Annotated[float, option("seconds between refreshes (default 5)")] = 5.0
+    interval: Annotated[float, option("seconds between refreshes (default 5)", group=_LOAD)] = 5.0
     all: Annotated[bool, option("list routine drops too")] = False
     packets: Annotated[bool, option("list each dropped packet (OVN 22.12 or later, --allow-write)")] = False
     node: Annotated[tuple[str, ...], option("read only this node; may be repeated", metavar="NODE")] = ()
-    all_nodes: Annotated[bool, option("read every node each time")] = False
+    all_nodes: Annotated[bool, option("read every node each time", group=_LOAD)] = False
     previous: DropReport | None = None  # the reading from which rates are measured
     max_nodes: int = MAX_NODES
 

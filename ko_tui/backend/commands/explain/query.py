@@ -14,7 +14,7 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.query import Frontend, Query, argument, option
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
 
 if TYPE_CHECKING:
@@ -23,6 +23,10 @@ if TYPE_CHECKING:
 STDIN = "-"
 _ARCHIVES = (".gz", ".tgz", ".tar", ".xz", ".txz", ".bz2", ".zip")
 PART_BYTES = 2_000_000  # of a file that are read at a time
+
+_FLOW = N_("one match or action")
+
+_TRACES = N_("traces")
 
 
 class Explain(Query[ExplainResult], frozen=True):
@@ -42,28 +46,37 @@ class Explain(Query[ExplainResult], frozen=True):
         str | None, option("explain this text instead of a file", metavar="TEXT", hidden=True)
     ] = None
     match: Annotated[
-        str | None, option("explain one match; with --check, - reads one per line", metavar="X")
+        str | None, option("explain one match; with --check, - reads one per line", metavar="X", group=_FLOW)
     ] = None
     action: Annotated[
-        str | None, option("explain one action list; with --check, - reads one per line", metavar="X")
+        str | None,
+        option("explain one action list; with --check, - reads one per line", metavar="X", group=_FLOW),
     ] = None
-    check: Annotated[bool, option("validate the match or action, and show where it fails")] = False
+    check: Annotated[bool, option("validate the match or action, and show where it fails", group=_FLOW)] = (
+        False
+    )
     against: Annotated[
         str | None,
         option(
             "test whether this packet matches; to test many pairs, set both --match and --against to - and pass "
             'JSON lines {"match", "microflow"} on standard input',
             metavar="MICROFLOW",
+            group=_FLOW,
         ),
     ] = None
-    stage: Annotated[str, option("table of the match or action: ls_in_acl_eval", metavar="TABLE")] = ""
+    stage: Annotated[
+        str, option("table of the match or action: ls_in_acl_eval", metavar="TABLE", group=_FLOW)
+    ] = ""
     ovn_version: Annotated[
         str, option("OVN release, such as 24.03 (default: from the text)", metavar="V")
     ] = ""
     all: Annotated[
-        bool, option("also show tables that did not affect the packet, and describe each table")
+        bool,
+        option("also show tables that did not affect the packet, and describe each table", group=_TRACES),
     ] = False
-    compare: Annotated[str, option("second trace: show where the two diverge (exit 1)", metavar="FILE")] = ""
+    compare: Annotated[
+        str, option("second trace: show where the two diverge (exit 1)", metavar="FILE", group=_TRACES)
+    ] = ""
 
     @property
     def version(self) -> OvnVersion | None:

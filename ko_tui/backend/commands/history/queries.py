@@ -38,6 +38,7 @@ from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
+from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.escaping import utc_time
 
 
@@ -87,7 +88,11 @@ class Changes(Query[ChangesResult], frozen=True):
         str, option("only changes after this time: 2h, 14:00, or '2026-12-22 14:00'", metavar="TIME")
     ] = ""
     all: Annotated[
-        bool, option("also list each pod that was created or deleted, and each MAC address that was learned")
+        bool,
+        option(
+            "also list each pod that was created or deleted, and each MAC address that was learned",
+            group=OUTPUT,
+        ),
     ] = False
     effects: Annotated[
         bool,

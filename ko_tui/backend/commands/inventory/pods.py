@@ -30,10 +30,13 @@ from ko_tui.backend.model.names.selection import (
     pod_filter,
 )
 from ko_tui.errors import UsageError
-from ko_tui.i18n import english, tr
+from ko_tui.i18n import N_, english, tr
+from ko_tui.util.arguments import OUTPUT
 
 # The states that a cancelled read causes.
 _UNREAD = (RowState.UNREAD.key, RowState.INSIDE_UNREAD.key, RowState.NODE_UNREAD.key)
+
+_FILTERS = N_("other filters")
 
 
 class NetworkRow(Struct, frozen=True, kw_only=True):
@@ -100,14 +103,14 @@ class Pods(Query[PodsResult], frozen=True):
     ] = ""
     by: Annotated[
         Literal["pod", "workload", "namespace"],
-        option("print one line for each pod, workload or namespace"),
+        option("print one line for each pod, workload or namespace", group=OUTPUT),
     ] = "pod"
     problems: Annotated[bool, option("list only pods with a problem")] = False
     selector: Annotated[str, option("label selector, such as app=web", "-l")] = ""
     field_selector: Annotated[
-        str, option("field selector, such as spec.nodeName=worker", metavar="SELECTOR")
+        str, option("field selector, such as spec.nodeName=worker", metavar="SELECTOR", group=_FILTERS)
     ] = ""
-    no_headers: Annotated[bool, option("omit the column headings")] = False
+    no_headers: Annotated[bool, option("omit the column headings", group=OUTPUT)] = False
 
     cluster_options: ClassVar = ("--namespace",)
     output_formats: ClassVar = (*Query.output_formats, "name")

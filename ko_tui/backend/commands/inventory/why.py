@@ -65,6 +65,7 @@ from ko_tui.backend.network.subnets.manifests import check_applied_subnets
 from ko_tui.errors import UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
+from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.suggestions import did_you_mean
 
 _SHOWN_AS_STEPS = (RowState.OTHER_CNI.key, UNVERIFIED)
@@ -86,7 +87,9 @@ class Why(Query[WhyResult], frozen=True):
         ),
     ]
     words: Annotated[tuple[str, ...], connection_argument("[DESTINATION [PROTOCOL [PORT]]]")] = ()
-    all: Annotated[bool, option("list all passed checks of a node or subnet, and all sources")] = False
+    all: Annotated[
+        bool, option("list all passed checks of a node or subnet, and all sources", group=OUTPUT)
+    ] = False
 
     cluster_options: ClassVar = ("--namespace",)
 

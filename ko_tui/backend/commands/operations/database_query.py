@@ -36,6 +36,7 @@ from ko_tui.backend.network.control_plane.central import query_daemons
 from ko_tui.backend.network.control_plane.subject import RaftCluster
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
+from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.files import output_path
 
 _RESTORE = N_("restore")
@@ -115,8 +116,8 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         bool, option("show the progress of the last restore; works offline", group=_RESTORE)
     ] = False
     seconds: Annotated[float, option("time limit of each step", group=_RESTORE)] = 300.0
-    raw: Annotated[bool, option("status: raw output of each server, the leader first")] = False
-    force: Annotated[bool, option("backup: replace an existing file")] = False
+    raw: Annotated[bool, option("status: raw output of each server, the leader first", group=OUTPUT)] = False
+    force: Annotated[bool, option("backup: replace an existing file", group=OUTPUT)] = False
 
     database: ClassVar[DatabaseName]
 
@@ -131,7 +132,7 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
 
     def validate(self, options: SessionOptions) -> None:
         if self.raw and self.json:
-            raise UsageError(tr("--json has its own format."), tr("Omit --{views}.", views="raw"))
+            raise UsageError(tr("--json has its own format."), tr("Omit --raw."))
         if self.action == "restore":
             self._validate_restore()
         elif self.action == "kick" and not self.target:

@@ -38,8 +38,11 @@ from ko_tui.backend.paths.reach.selection import workload_key
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
+from ko_tui.util.arguments import OUTPUT
 
 _GRID = N_("table of all Services")
+
+_SOURCES = N_("sources")
 
 
 class ReachResult(Result, frozen=True):
@@ -78,11 +81,21 @@ class ReachQuery(Query[ReachResult], frozen=True):
 
     words: Annotated[tuple[str, ...], connection_argument("[DESTINATION [PROTOCOL [PORT]]]")] = ()
     sources: Annotated[
-        str, option("only sources that match: text, ~regex, !text or a workload", "--from", metavar="FILTER")
+        str,
+        option(
+            "only sources that match: text, ~regex, !text or a workload",
+            "--from",
+            metavar="FILTER",
+            group=_SOURCES,
+        ),
     ] = ""
-    selector: Annotated[str, option("only sources with these labels, such as app=web", "-l")] = ""
-    all: Annotated[bool, option("list every source and reason")] = False
-    all_nodes: Annotated[bool, option("query Open vSwitch on every node, not only on 5")] = False
+    selector: Annotated[
+        str, option("only sources with these labels, such as app=web", "-l", group=_SOURCES)
+    ] = ""
+    all: Annotated[bool, option("list every source and reason", group=OUTPUT)] = False
+    all_nodes: Annotated[bool, option("query Open vSwitch on every node, not only on 5", group=_SOURCES)] = (
+        False
+    )
     to: Annotated[str, option("only Services that match", metavar="FILTER", group=_GRID)] = ""
     by: Annotated[
         Literal["", "namespace", "subnet", "node", "pod"],

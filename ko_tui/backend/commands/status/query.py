@@ -32,8 +32,10 @@ from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.paths.reach.reachability import any_endpoint
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.util.escaping import utc_time
+
+_LOAD = N_("load on the cluster")
 
 
 class UtcLeaderTerm(Struct, frozen=True):
@@ -110,9 +112,11 @@ class Status(Query[StatusResult], frozen=True):
     Exit status, as for monitoring plugins: 0 healthy, 1 warning, 2 critical, 3 unknown."""
 
     watch: Annotated[bool, option("refresh every --interval seconds until Ctrl-C", "-w")] = False
-    interval: Annotated[float, option("seconds between refreshes (default 15)", metavar="SECONDS")] = 15.0
-    shallow: Annotated[bool, option("do not query the nodes")] = False
-    all_nodes: Annotated[bool, option("query every node")] = False
+    interval: Annotated[
+        float, option("seconds between refreshes (default 15)", metavar="SECONDS", group=_LOAD)
+    ] = 15.0
+    shallow: Annotated[bool, option("do not query the nodes", group=_LOAD)] = False
+    all_nodes: Annotated[bool, option("query every node", group=_LOAD)] = False
 
     output_formats: ClassVar = (*Query.output_formats, "prometheus")
     judges_network: ClassVar = False  # its findings have the doubts already

@@ -37,7 +37,6 @@ from ko_tui.backend.paths.trace.sender_port import (
     NoSenderPortError,
 )
 from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
-from ko_tui.backend.paths.trace.single_packet import NO_QUORUM
 from ko_tui.backend.paths.trace.whole import (
     cluster_of,
     trace_whole_path,
@@ -45,14 +44,14 @@ from ko_tui.backend.paths.trace.whole import (
     with_address_resolution,
     with_return_path,
 )
-from ko_tui.errors import ClusterError, KoError
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
 
 
 def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
     """Plan and trace the packet of a query, with all that its options add."""
-    cluster.explains_stages = any((query.verbose, query.objects, query.json, query.compare, query.format))
+    cluster.explains_stages = any((query.verbose, query.json, query.compare))
     request = query.request(cluster.options.namespace or cluster.default_namespace)
     request = with_chosen_pods(cluster, request, frontend, checks_dns=query.is_round_trip)
     try:
@@ -63,7 +62,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         elif (
             not isinstance(error, (WrongGatewayError, NoLocalEndpointError, NoCommonFamilyError))
             or query.plan
-            or query.prints_raw
+            or query.raw
         ):
             raise
         return _unsent(error)
@@ -77,16 +76,16 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     try:
         result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
     except NoSenderPortError as error:
-        if query.prints_raw:
+        if query.raw:
             raise
         return _unsent(error)
-    if query.prints_raw and plan.request.engine == "auto" and (note := result.diagnosis.find({COPY_NOTE})):
+    if query.raw and plan.request.engine == "auto" and (note := result.diagnosis.find({COPY_NOTE})):
         frontend.note(note.title)  # the output looks like that of ovn-trace
     if query.compare:
         return _compare(cluster, result, query.compare, cancel)
     if query.is_round_trip:
         result = with_round_trip(cluster, result, cancel, frontend, ovn_only=query.ovn_only)
-    return _report(query, cluster, _with_options(query, cluster, result, cancel), cancel)
+    return _report(query, cluster, _with_options(query, cluster, result, cancel, frontend), cancel)
 
 
 def with_round_trip(
@@ -138,29 +137,33 @@ def _compare(cluster: Cluster, first: TraceResult, other_packet: str, cancel: Ca
     )
 
 
-def _with_options(query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceResult:
-    """Return the trace with what ``--reply``, ``--objects`` and ``--ovs`` add."""
+def _with_options(
+    query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend
+) -> TraceResult:
+    """Return the trace with what ``--reply``, ``--verbose`` and ``--ovs`` add."""
     if query.reply:
-        result = trace_whole_reply(cluster, result, views=result.plan.request.views, cancel=cancel)
-    if query.objects:
+        result = trace_whole_reply(cluster, result, cancel=cancel)
+    if query.verbose:
         for part in result.parts:
-            _name_objects(cluster_of(cluster, part), part, cancel)
+            _name_objects(cluster_of(cluster, part), part, cancel, frontend)
     if query.ovs:
         from ko_tui.backend.paths.trace.ofproto import trace_datapath  # loads the parsers of OpenFlow
 
         result = with_openflow(result, trace_datapath(cluster_of(cluster, result), result, cancel=cancel))
-    if query.needs_ovn_trace and not result.printed:
-        why = result.diagnosis.find({NO_QUORUM}) or result.diagnosis.deciding
-        raise ClusterError(why.title, tr("--raw prints the trace in its detailed form."))
     return result
 
 
-def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel) -> None:
+def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel, frontend: Frontend) -> None:
     """Set the object behind the flow of each stage."""
     stages = part.flows.stages
-    objects = flow_objects(cluster, [stage.stage.uuid for stage in stages if stage.stage.uuid], cancel=cancel)
+    cookies = [stage.stage.uuid for stage in stages if stage.stage.uuid]
+    try:
+        objects = flow_objects(cluster, cookies, cancel=cancel)
+    except KoError as error:
+        frontend.note(tr("The objects behind the flows could not be read. {why}", why=error.what))
+        return
     for stage in stages:
-        if stage.stage.uuid in objects:
+        if not stage.objects and stage.stage.uuid in objects:
             stage.objects = [objects[stage.stage.uuid]]
 
 
@@ -187,7 +190,7 @@ def with_openflow(result: TraceResult, datapath: DatapathTrace) -> TraceResult:
 def _report(query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceReport:
     """Return the report of a trace, with ``--why-not``."""
     report = trace_report(result, cluster.info, time.time())
-    if not query.why_not or query.prints_raw:
+    if not query.why_not or query.raw:
         return report
     from ko_tui.backend.paths.trace.replay import replay_trace  # only --why-not needs the comparison of flows
 

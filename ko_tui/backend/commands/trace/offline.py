@@ -53,7 +53,7 @@ def trace_offline(
     simulator = Simulator(cluster.database("sb", cancel=cancel))
     if query.microflow is None or query.batch:
         return _run_batch(simulator, query.batch, cancel, frontend)
-    if query.prints_raw:
+    if query.raw:
         simulation = simulator.run(query.datapath or None, query.microflow, options)
         ok = not simulation.failed and _arrives(simulation.trace())
         return SimulatorOutput(simulation.text, is_invalid=simulation.failed, ok=ok)

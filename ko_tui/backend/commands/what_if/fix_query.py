@@ -15,7 +15,9 @@ from ko_tui.backend.commands.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.commands.what_if.repairs import FixResult, find_repairs
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
+
+_NORTHD = N_("without a local ovn-northd")
 
 
 class Fix(Query[FixResult], frozen=True):
@@ -36,7 +38,8 @@ class Fix(Query[FixResult], frozen=True):
     pod: Annotated[
         bool,
         option(
-            "run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write"
+            "run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write",
+            group=_NORTHD,
         ),
     ] = False
     request: TraceRequest | None = None  # in place of the words

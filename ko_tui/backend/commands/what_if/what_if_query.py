@@ -22,9 +22,12 @@ from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison
 from ko_tui.backend.paths.reach.connectivity import ConnectivityResult, check_connectivity
 from ko_tui.backend.paths.reach.connectivity_file import ConnectivityTest, parse_tests, read_tests
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
+from ko_tui.util.arguments import OUTPUT
 
 _NBCTL_NAMES = ("nbctl", "ovn-nbctl")
+
+_NORTHD = N_("without a local ovn-northd")
 
 
 class WhatIfResult(Result, frozen=True):
@@ -84,7 +87,7 @@ class WhatIf(Query[WhatIfResult], frozen=True):
     manifests: Annotated[str, option("the manifests themselves, as YAML", hidden=True)] = ""
     nbctl: Annotated[str, option("nbctl and its commands, quoted as for a shell", hidden=True)] = ""
     delete: Annotated[bool, option("delete the objects instead of applying them")] = False
-    all: Annotated[bool, option("list every endpoint by name")] = False
+    all: Annotated[bool, option("list every endpoint by name", group=OUTPUT)] = False
     check: Annotated[
         str, option("also run these connectivity tests on the changed copy", "--test", metavar="FILE")
     ] = ""
@@ -92,7 +95,8 @@ class WhatIf(Query[WhatIfResult], frozen=True):
     pod: Annotated[
         bool,
         option(
-            "run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write"
+            "run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write",
+            group=_NORTHD,
         ),
     ] = False
     namespace: str | None = None  # in place of -n

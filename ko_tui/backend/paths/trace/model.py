@@ -23,7 +23,7 @@ from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep, flow_notes
 from ko_tui.backend.paths.diagnosis.rules import diagnose, logical_flows
 from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS, Observations, TracedPacket
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
-from ko_tui.backend.paths.trace.request import OUTPUT_FORMS, Engine, TraceRequest
+from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
@@ -87,8 +87,7 @@ class TracePlan(Struct, frozen=True):
     @property
     def ovn_trace(self) -> tuple[str, ...]:
         """The command line of ovn-trace(8) for the packet."""
-        options = [f"--{form}" for form in self._output_forms()]
-        options += [f"--ct={state}" for state in self.packet.ct]
+        options = [f"--ct={state}" for state in self.packet.ct]
         if self.lb_dst:
             options.append(f"--lb-dst={self.lb_dst}")
         if self.request.select_id:
@@ -100,11 +99,6 @@ class TracePlan(Struct, frozen=True):
         """The same for a pod whose server need not be the leader."""
         tool, *args = self.ovn_trace
         return (tool, "--no-leader-only", *args)
-
-    def _output_forms(self) -> list[str]:
-        """Return the forms to name. The detailed one is always needed, and is the default of ovn-trace."""
-        requested = self.request.views
-        return [form for form in OUTPUT_FORMS if form == "detailed" or form in requested] if requested else []
 
     def traced(self, flows: ExplainedTrace, observed: Observations = NO_OBSERVATIONS) -> TracedPacket:
         """Return the packet with its flows, as the rules take it."""
@@ -144,7 +138,6 @@ class TraceResult(Struct, frozen=True, dict=True):
     commands: tuple[CommandRun, ...] = ()
     duration_ms: float = 0.0
     engine: Engine = "ovn-trace"
-    printed: str = ""  # the output of ovn-trace in the requested forms
     datapath: DatapathTrace | None = None  # the same packet in the OpenFlow of the nodes, if that was traced
     return_path: ReturnPath | None = None  # the reply, if that was traced
     cluster: str = ""  # the context or file of the other cluster, if the trace ran there

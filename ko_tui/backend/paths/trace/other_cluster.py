@@ -20,7 +20,6 @@ from ko_tui.backend.paths.diagnosis.details import TUNNEL_NOT_SHOWN
 from ko_tui.backend.paths.diagnosis.model import NextStep
 from ko_tui.backend.paths.trace.model import Continuation, ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
-from ko_tui.backend.paths.trace.request import OutputForm
 from ko_tui.backend.paths.trace.return_path import has_traceable_reply, reply_request, why_reply_is_lost
 from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.errors import ClusterError, KoError, UsageError
@@ -75,11 +74,10 @@ def trace_reply_between(
     other: Cluster,
     result: TraceResult,
     *,
-    views: tuple[OutputForm, ...] = (),
     cancel: Cancel | None = None,
 ) -> TraceResult:
     """Trace the reply of a packet from the ``other`` cluster back into this one. Raises UsageError if there is none."""
-    plan = make_plan(other, replace(reply_request(other, result.parts[-1]), views=views))
+    plan = make_plan(other, reply_request(other, result.parts[-1]))
     reply = continue_trace(other, cluster, run_trace(other, plan, cancel=cancel), cancel=cancel)
     reply = _in_cluster(reply, other.info.label)
     if reply.continued is None:

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Sequence
-
 from msgspec import Struct
 from msgspec.structs import replace
 
@@ -17,11 +14,9 @@ from ko_tui.backend.model.names.lookup import check_port
 from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
 from ko_tui.backend.paths.diagnosis.traced_packet import translates_destination
 from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan
-from ko_tui.backend.paths.trace.request import OUTPUT_FORMS, OutputForm
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.util.regex import regex
 
 TRACE_SECONDS = (
     120  # ovn-trace reads the whole southbound database each time, and has no time limit of its own
@@ -29,19 +24,16 @@ TRACE_SECONDS = (
 MARGIN = 10  # further seconds for the exec itself
 _TIMED_OUT = 124  # the exit status of timeout(1)
 _KILLED = 137  # SIGKILL: from the kernel's OOM killer, or from timeout(1) after the time limit
-_FORM_TITLE = regex(r"^# (Detailed|Summary|Minimal) trace\.\n", re.MULTILINE)
 # Printed if a router has the name of the switch. Without a name, ovn-trace finds the switch by the port.
 _OTHER_DATAPATH = "microflow does not specify ingress port"
 
 
 class OvnTraceRun(Struct, frozen=True):
-    """A run of ovn-trace. ``plan`` is the one that it ran with. ``printed`` has only the requested forms."""
+    """A run of ovn-trace. ``plan`` is the one that it ran with."""
 
     plan: TracePlan
     run: CommandRun
     leader: DatabaseLeader
-    detailed: str
-    printed: str
 
 
 def run_ovn_trace(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> OvnTraceRun:
@@ -50,21 +42,7 @@ def run_ovn_trace(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> O
     run = run_on_follower(cluster, "sb", argv, timeout=TRACE_SECONDS + MARGIN, cancel=cancel)
     if plan.packet.datapath and _OTHER_DATAPATH in run.stdout + run.stderr:
         return run_ovn_trace(cluster, replace(plan, packet=replace(plan.packet, datapath="")), cancel)
-    return OvnTraceRun(plan, run, cluster.leader("sb"), *_split_forms(run.stdout, plan.request.views))
-
-
-def _split_forms(output: str, forms: Sequence[OutputForm]) -> tuple[str, str]:
-    """Return the output as ovn-trace would print it for only the detailed form, and for only ``forms``."""
-    head, *parts = _FORM_TITLE.split(output)
-    if not parts:
-        return output, output
-    bodies = dict(zip(map(str.lower, parts[::2]), parts[1::2], strict=True))
-    printed = head
-    for form in OUTPUT_FORMS:
-        if form in forms:
-            title = f"# {form.capitalize()} trace.\n" if len(forms) > 1 else ""
-            printed += title + bodies.get(form, "")
-    return head + bodies.get("detailed", ""), printed
+    return OvnTraceRun(plan, run, cluster.leader("sb"))
 
 
 def check_trace(trace: Trace, run: CommandRun) -> None:

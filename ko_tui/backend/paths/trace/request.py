@@ -40,8 +40,6 @@ from ko_tui.util.regex import regex
 
 Engine = Literal["ovn-trace", "local"]
 ENGINES: tuple[Engine, ...] = get_args(Engine)
-OutputForm = Literal["detailed", "summary", "minimal"]  # the forms in which ovn-trace(8) prints a trace
-OUTPUT_FORMS: tuple[OutputForm, ...] = get_args(OutputForm)
 GRAMMAR = "SOURCE [->] DESTINATION[:PORT] [MAC] [icmp|tcp|udp|sctp|nd|arp request|arp reply] [PORT] [SETTING=VALUE ...]"
 _EXAMPLE = N_("For example: default/client svc/kube-system/kube-dns udp 53.")
 _TRANSPORT = regex(r"(?i)^(tcp|udp|sctp)://|^[^:]*:\d+/(tcp|udp|sctp)$")  # udp://HOST:53 or HOST:53/UDP
@@ -77,7 +75,6 @@ class TraceRequest(Struct, frozen=True):
     namespace: str = "default"  # for names without one
     engine: Engine | Literal["auto"] = "auto"  # see engine.py
     select_id: int = 0  # the ECMP member that select() takes; 0 leaves the choice to ovn-trace
-    views: tuple[OutputForm, ...] = ()  # the forms in which ovn-trace prints it; empty for the detailed one
     any_protocol: bool = False  # no protocol was named, so the destination's port decides
     by_hostname: bool = False  # the destination was given as a DNS name or a URL
 
@@ -107,7 +104,7 @@ class TraceRequest(Struct, frozen=True):
 
 
 class PacketSetting(Struct, frozen=True):
-    """A named field of a request: ``ttl=1`` in a line, ``--ttl 1`` on the command line, and a field of the form.
+    """A named field of a request: a word such as ``ttl=1`` in a line, and a field of the form.
 
     A value is one of ``choices``, one of ``numbers``, or any text that ``read`` accepts. ``write`` reverses ``read``.
     """
@@ -130,7 +127,7 @@ class PacketSetting(Struct, frozen=True):
 
     @property
     def option(self) -> str:
-        """The name on the command line."""
+        """The name in a line."""
         return self.name.replace("_", "-")
 
     def text(self, request: TraceRequest) -> str:

@@ -56,10 +56,10 @@ def trace_packet(
 
 
 def _choose_engine(cluster: Cluster, request: TraceRequest) -> EngineProposal:
-    """Return the engine of a request, with a reason if ko-tui chose it. Only ovn-trace prints other forms."""
+    """Return the engine of a request, with a reason if ko-tui chose it."""
     if request.engine != "auto":
         return EngineProposal(request.engine, "")
-    return EngineProposal("ovn-trace", "") if request.views else propose_engine(cluster)
+    return propose_engine(cluster)
 
 
 def _simulate(
@@ -84,7 +84,7 @@ def _trace_in_cluster(
     running = cluster.pool.submit(run_ovn_trace, cluster, plan, cancel)
     simulated = None
     if copy_error is None:
-        simulated = simulate_like_ovn_trace(cluster, plan, lambda: running.result().detailed, model, cancel)
+        simulated = simulate_like_ovn_trace(cluster, plan, lambda: running.result().run.stdout, model, cancel)
     real = running.result()
     if refused_by_follower(real.run) and not real.leader.certain:
         return _simulate_without_quorum(cluster, real.plan, cancel)
@@ -110,12 +110,12 @@ def _explain_output(
     """Explain an output of ovn-trace that the simulator has not reproduced. The database may just have changed."""
     cluster = model.cluster
     plan = real.plan
-    trace = parse(real.detailed)
+    trace = parse(real.run.stdout)
     check_trace(trace, real.run)
     if copy_error is None:
         with suppress(KoError):  # the trace is then shown as not checked
             load_simulator(cluster, cancel=cancel, max_age=0.0)
-        if simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.detailed, model, cancel):
+        if simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.run.stdout, model, cancel):
             return simulated
     notes = []
     if may_be_wrong(trace, plan.packet.ip_src) or _compares_connections(trace, model):
@@ -142,6 +142,5 @@ def _with_run(result: TraceResult, real: OvnTraceRun, started: float) -> TraceRe
         commands=(*real.plan.commands, real.run),
         duration_ms=(time.monotonic() - started) * 1000,
         engine="ovn-trace",
-        printed=real.printed,
         steps=(),
     )

@@ -22,7 +22,7 @@ from ko_tui.backend.paths.trace.other_cluster import (
     trace_return_path_between,
 )
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
-from ko_tui.backend.paths.trace.request import OutputForm, TraceRequest
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.return_path import (
     reply_request,
     stateless_stage,
@@ -64,15 +64,12 @@ def trace_whole_path(
     return with_crashes(result, crashes)
 
 
-def trace_whole_reply(
-    cluster: Cluster, result: TraceResult, *, views: tuple[OutputForm, ...] = (), cancel: Cancel | None = None
-) -> TraceResult:
+def trace_whole_reply(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
     """Trace the reply of a delivered packet, from either cluster. Raises UsageError if there is none."""
     if cluster.other is not None and _changes_cluster(result):
-        return trace_reply_between(cluster, cluster.other, result, views=views, cancel=cancel)
-    plan = make_plan(cluster, replace(reply_request(cluster, result), views=views))
-    # Only ovn-trace prints other forms, and it has no conntrack of earlier packets.
-    connections = None if views else result.connections
+        return trace_reply_between(cluster, cluster.other, result, cancel=cancel)
+    plan = make_plan(cluster, reply_request(cluster, result))
+    connections = result.connections
     reply = trace_whole_path(cluster, cluster.other, plan, cancel=cancel, connections=connections)
     why = why_ignored(reply, result) if connections and reply.works else ""
     if not why:

@@ -23,7 +23,9 @@ from ko_tui.backend.commands.operations.perf.run import run_perf
 from ko_tui.backend.commands.operations.perf.units import row_cells
 from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, Write, argument, option
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
+
+_MEASUREMENTS = N_("measurements")
 
 
 class PerfOutcome(Result, frozen=True):
@@ -55,11 +57,11 @@ class Perf(Query[PerfOutcome], frozen=True):
     parts: Annotated[
         str, option("some of pod,host,service,multicast,host-multicast, or none (default: all)")
     ] = ""
-    sizes: Annotated[str, option("message sizes in bytes, such as 64,1k,4k")] = ""
-    seconds: Annotated[int, option("duration of each measurement")] = SECONDS
-    kill_leaders: Annotated[bool, option("also delete the leader pods, and measure the recovery time")] = (
-        False
-    )
+    sizes: Annotated[str, option("message sizes in bytes, such as 64,1k,4k", group=_MEASUREMENTS)] = ""
+    seconds: Annotated[int, option("duration of each measurement", group=_MEASUREMENTS)] = SECONDS
+    kill_leaders: Annotated[
+        bool, option("also delete the leader pods, and measure the recovery time", group=_MEASUREMENTS)
+    ] = False
 
     def needs(self) -> Iterator[Need]:
         yield Write(tr("perf creates pods"), confirms=True)

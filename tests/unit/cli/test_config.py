@@ -1,0 +1,10 @@
+"""Configuration files of earlier releases."""
+
+from __future__ import annotations
+
+from ko_tui.config import Settings, parse_settings
+
+
+def test_the_settings_that_were_removed_are_ignored() -> None:
+    values = {"theme": "ansi", "status_seconds": 10, "ask_before_quit": True, "network_tests": ""}
+    assert parse_settings(values, "config.toml") == Settings(theme="ansi")
