@@ -24,10 +24,6 @@ QUICK       := tests/unit
 INTEGRATION := tests/integration
 LAB         := tests/lab
 RELEASE     := tests/release
-# Runs alone: beside other tests, the captures in the guest time out.
-IN_QEMU     := tests/release/test_kernel_lab.py tests/release/test_kernel_connection.py
-# The tests that depend most on the OVN release.
-BY_RELEASE  := $(addprefix tests/lab/ovn_tools/test_,invalid_values.py vlan_advice.py) tests/release/test_faults.py $(addprefix tests/lab/test_,drops.py trace_ovs.py saved_rows.py)
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 
@@ -61,11 +57,7 @@ test-lab: $(STAMP)
 ## make test-release: the single executable, the lab itself, long runs, tests marked slow, and a second release of OVN; needs root
 test-release: $(STAMP)
 	@./tests/install-packages
-	@$(PYTEST) -n 3 $(addprefix --ignore=,$(IN_QEMU)) $(call tests,$(RELEASE))
-	@$(if $(ARGS),,$(PYTEST) $(IN_QEMU))
-	@$(if $(ARGS),,$(PYTEST) -n 3 -m slow $(LAB) $(INTEGRATION))
-	@$(if $(ARGS),,$(PYTEST) -n 2 -m slow $(QUICK))
-	@$(if $(ARGS),,./tests/with-ovn 25.03 $(PYTEST) -n 3 $(BY_RELEASE))
+	@$(if $(ARGS),$(PYTEST) -n 3 $(call tests,$(RELEASE)),./tests/run-release build/test-release $(PYTEST))
 
 ## make test-cluster CONTEXT=NAME: compare verdicts with real connections on a cluster with Kube-OVN, in a temporary namespace
 test-cluster: $(STAMP)

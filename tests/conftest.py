@@ -25,7 +25,6 @@ from ko_tui import errors
 from ko_tui.i18n import ENGLISH, set_language
 from tests.support.crash_check import crashed_checks, no_crashed_checks
 from tests.support.exec_check import checked_execs, only_permitted_execs
-from tests.support.sampling import VARIABLE, sample_number, sampled
 
 if TYPE_CHECKING:
     from tests.support.lab.handle import ApiOnlyLab
@@ -96,15 +95,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if sample := item.get_closest_marker("sample"):
             tests[item.nodeid.partition("[")[0], sample.kwargs["every"]].append(item)
     for (_, every), cases in tests.items():
-        chosen = sampled(len(cases), every, sample_number())
         for position, case in enumerate(cases):
-            if position not in chosen:
+            if position % every:
                 case.add_marker("slow")
-
-
-def pytest_report_header() -> str:
-    """Return the setting that selects the same cases on another commit."""
-    return f"sample: {VARIABLE}={sample_number()}"
 
 
 def pytest_sessionstart() -> None:

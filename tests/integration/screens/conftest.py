@@ -73,6 +73,12 @@ def own_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     set_language("en")
 
 
+@pytest.fixture(autouse=True)
+def immediate_second_reading(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Read a difference again at once: no daemon is at work in a recorded cluster."""
+    monkeypatch.setattr("ko_tui.backend.model.settling.WAITS", (0.0, 0.0, 0.0))
+
+
 def unfolded(text: str) -> str:
     """Return the words of a screen in one line, without the sides of panels and scroll bars."""
     return " ".join(text.replace("│", " ").replace("▐", " ").split())
