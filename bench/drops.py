@@ -3,15 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import statistics
-import sys
-import tempfile
 import time
 from collections.abc import Callable
-from threading import Thread
 from typing import Any
 
-from bench._terminal import Pty
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.client import LiveSource
@@ -20,7 +15,6 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.commands.drops.node_counters import read_node
-from tests.support.drop_samples import receiving
 from tests.support.drop_traffic import KINDS, PACKETS, Kind, named, rules, send
 from tests.support.lab.places import LabFailed, until
 from tests.support.lab.running import RunningLab
@@ -31,8 +25,6 @@ NODE = "kube-ovn-worker"
 FLOWS = 100_000
 NODES = 100
 ALL_SECONDS = 5.0
-FLOODED, A_SECOND = 5000, 1000  # packets
-KEY_MS, BETWEEN_KEYS = 100, 0.2
 TABLES = range(120, 130)  # of br-int, that OVN does not use
 
 
@@ -61,81 +53,6 @@ def names(session: Cluster, lab: RunningLab) -> None:
     whole = PACKETS * len(KINDS)
     print(f"drops.named {count} =={whole} {'ok' if count == whole else 'short'}")
     figure("named_after", slowest, "s", SECONDS)
-
-
-# A policy drops all of them: one a millisecond, and late ones at once.
-FLOOD = f"""python3 -c "
-import socket, time
-s, began = socket.socket(socket.AF_INET, socket.SOCK_DGRAM), time.monotonic()
-for number in range({FLOODED}):
-    time.sleep(max(0, began + number / {A_SECOND} - time.monotonic()))
-    s.sendto(b'x', ('10.16.0.20', 9))"
-"""
-
-
-def packets(lab: RunningLab) -> None:
-    """The same with --packets; then many packets a second: none may be missing without being counted."""
-    with receiving(lab) as watching:
-        count, slowest = 0, 0.0
-        for kind in KINDS:
-            watching.packets.clear()
-            send(lab.cluster, kind)
-            began = time.perf_counter()
-            with contextlib.suppress(LabFailed):
-                until(lambda kind=kind: watching.named(kind) >= PACKETS, kind.name, SECONDS)  # type: ignore[misc]
-            slowest = max(slowest, time.perf_counter() - began)
-            count += min(PACKETS, watching.named(kind))
-        watching.packets.clear()
-        flooded = lambda: sum(p.destination.endswith(":9") for p in tuple(watching.packets))  # noqa: E731
-        began = time.perf_counter()
-        lab.cluster.run_in_pod("default/server", "sh", "-c", FLOOD)
-        print(f"# sent in {time.perf_counter() - began:.1f} s")
-        began = time.perf_counter()
-        with contextlib.suppress(LabFailed):
-            until(lambda: flooded() >= FLOODED, "all packets", SECONDS)
-        late = time.perf_counter() - began
-    whole = PACKETS * len(KINDS)
-    print(f"drops.packets_named {count} =={whole} {'ok' if count == whole else 'short'}")
-    figure("packets_named_after", slowest, "s", SECONDS)
-    assert watching.result is not None
-    known = flooded() + watching.result.lost
-    print(f"# {flooded()} of {FLOODED} listed, {watching.result.lost} counted as lost")
-    print(f"drops.packets_accounted_for {known} >={FLOODED} {'ok' if known >= FLOODED else 'short'}")
-    figure("packets_listed_after", late, "s", SECONDS)
-
-
-def keys(lab: RunningLab) -> None:
-    """With the list of packets open on a terminal and A_SECOND more each second: when does a key show its effect?"""
-    took = []
-    with tempfile.TemporaryDirectory() as home:
-        env = {"KUBECONFIG": str(lab.kubeconfig), "XDG_STATE_HOME": home, "XDG_CONFIG_HOME": home}
-        with Pty([sys.executable, "-m", "ko_tui", "--allow-write"], env=env) as terminal:
-            for key, shown in (
-                (b"", "10.16.0.10"),
-                (b"7", "drop packets"),
-                (b":packets\r", "restored at the end"),
-                (b"drops\r", "receiving from 3 of 3 nodes"),
-            ):
-                terminal.press(key)
-                terminal.wait(shown)
-                terminal.settle()
-            flood = Thread(target=lab.cluster.run_in_pod, args=("default/server", "sh", "-c", FLOOD))
-            flood.start()
-            terminal.wait("blocked by")
-            while flood.is_alive():
-                began = time.perf_counter()
-                terminal.press(b"d")  # opens the details
-                while "Packet" not in terminal.text():
-                    terminal.read(0.001)
-                took.append(1000 * (time.perf_counter() - began))
-                terminal.press(b"d")
-                until_next = time.monotonic() + BETWEEN_KEYS
-                while time.monotonic() < until_next:
-                    terminal.read(0.01)
-            terminal.press(b"\x1b")
-            terminal.settle(2.0)
-    figure("key_median", statistics.median(took), "ms", KEY_MS)
-    figure("key_worst", max(took), "ms", KEY_MS)
 
 
 def large_node(session: Cluster, lab: RunningLab) -> None:
@@ -209,8 +126,6 @@ def main() -> None:
         session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
         with rules(lab.cluster):
             names(session, lab)
-            packets(lab)
-            keys(lab)
         recorded = session.run(session.ovs(NODE), (*DROPPING, ALL_FLOWS)).stdout
         large_node(session, lab)
         session.close()

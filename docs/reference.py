@@ -57,7 +57,7 @@ With `-o json` or `-o yaml`, a command prints one object. Its texts are always i
 An error goes to standard error, and sets the [exit status](exit-status.md).
 
 `status --watch` and `drops` print one result for each refresh. These print one plain record per line instead of a
-result: `drops --packets`, `trace --batch`, `explain --check` and `explain --against`."""
+result: `trace --batch`, `explain --check` and `explain --against`."""
 
 _METRICS = """\
 `ko-tui status -o prometheus` prints these gauges. `deploy/ko-tui.cron` and `deploy/alerts.yaml` show how to use them.

@@ -6,7 +6,7 @@
 #   flow matches there, and the last flow samples what it drops.
 # Seen: a delivered packet gives a sample whose observation point is the number of that table.
 # For users: on a busy node the samples cost more than the drops. A flow of priority 1 in that table, with the action drop,
-#   keeps them out; ko-tui drops --packets adds it while it runs.
+#   keeps them out.
 . "$(dirname "$0")/scratch-ovn.sh"
 start_ovn
 

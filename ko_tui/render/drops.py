@@ -1,4 +1,4 @@
-"""Dropped packets: a line for each rule that drops them, or for each packet."""
+"""Dropped packets: a line for each rule that drops them."""
 
 from __future__ import annotations
 
@@ -8,11 +8,10 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.backend.commands.drops.query import DropsResult, PacketRow
+from ko_tui.backend.commands.drops.query import DropsResult
 from ko_tui.catalog import find_text
 from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.ovn.explain.objects import owner_label
-from ko_tui.render.capture import time_of_day
 from ko_tui.render.flows.logical import logical_flow_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
@@ -21,7 +20,6 @@ from ko_tui.render.lines import (
     Line,
     Tone,
     named,
-    padded,
     plain,
     points,
     section,
@@ -34,38 +32,22 @@ from ko_tui.render.page import Block, Page, Verbatim
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.commands.drops.acl_samples import AclSample, DecodedSample
     from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
     from ko_tui.backend.commands.drops.details import DropDetails
-    from ko_tui.backend.commands.drops.packets import DroppedPacket
     from ko_tui.backend.commands.drops.query import Drops
 
 HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("WHERE"), N_("RULE"), N_("OBJECT"), N_("AGE"))
 _NARROW_HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("RULE"))
 NUMERIC_COLUMNS = 2  # the first ones, which are right-aligned
-PACKET_HEADINGS = (N_("TIME"), N_("FROM"), N_("TO"), N_("PROTO"), N_("NODE"), N_("DROPPED BY"))
-PACKET_CELLS: tuple[Callable[[DroppedPacket], str], ...] = (
-    lambda packet: time_of_day(packet.timestamp)[:12],
-    lambda packet: packet.source,
-    lambda packet: packet.destination,
-    lambda packet: packet.protocol,
-    lambda packet: packet.node,
-    lambda packet: packet.dropped_by,
-)
 _MAX_NAMED_PODS = 8
 _MAX_NAMED_NODES = 3
-_MAX_ENDPOINT_WIDTH = 48
 
 
-def render_drops(item: DropsResult | PacketRow, query: Drops, page: Page) -> Sequence[Block]:
-    """Return the output of the command ``drops``: a table of counters, or the line of one packet."""
-    if isinstance(item, DropsResult):
-        width = 0 if query.output_format == "wide" else page.columns
-        return drops_lines(item.report, everything=query.all, new_only=bool(query.duration), width=width)
-    columns = PacketColumns(item.endpoints)
-    rows = [columns.heading()] if item.is_first else []
-    return [Verbatim(f"{visible(row)}\n") for row in (*rows, columns.row(item.packet))]
+def render_drops(result: DropsResult, query: Drops, page: Page) -> Sequence[Block]:
+    """Return the output of the command ``drops``: a table of counters."""
+    width = 0 if query.output_format == "wide" else page.columns
+    return drops_lines(result.report, everything=query.all, new_only=bool(query.duration), width=width)
 
 
 def render_acl_sample(sample: DecodedSample, query: AclSample, page: Page) -> list[Block]:
@@ -215,46 +197,6 @@ def drop_lines(drops: RuleDrops, details: DropDetails | None, rows: Iterable[Rul
         *_policy_lines(details),
         *_openflow_lines(drops),
     ]
-
-
-def packet_lines(packet: DroppedPacket, details: DropDetails | None) -> list[Line]:
-    """Return the details of one dropped packet: its ends, the place, and the rule that dropped it."""
-    arrow = glyphs().arrow
-    lines: list[Line] = [
-        [(one_line(f" {packet.source} {arrow} {packet.destination}  {packet.protocol}"), "")]
-    ]
-    if packet.source_address or packet.destination_address:
-        lines.append([(one_line(f" {packet.source_address} {arrow} {packet.destination_address}"), "dim")])
-    lines.append([(one_line(f" {packet.where}  {packet.node}"), "dim")])
-    return [
-        *_title_lines(packet.rule, owner_label(packet.owner)),
-        *section(tr("Packet"), lines),
-        *_policy_lines(details),
-    ]
-
-
-class PacketColumns:
-    """Formats dropped packets as rows whose columns are wide enough for any of the ``endpoints``."""
-
-    def __init__(self, endpoints: Iterable[Endpoint]) -> None:
-        endpoint_width = 24
-        node_width = 16
-        for endpoint in endpoints:
-            endpoint_width = max(endpoint_width, cell_len(f"{endpoint.key}:65535"))
-            node_width = max(node_width, cell_len(endpoint.node))
-        endpoint_width = min(endpoint_width, _MAX_ENDPOINT_WIDTH)
-        self._widths = (12, endpoint_width, endpoint_width, 5, node_width, 0)
-
-    def heading(self) -> str:
-        """Return the row of headings."""
-        return self._join(map(tr, PACKET_HEADINGS))
-
-    def row(self, packet: DroppedPacket) -> str:
-        """Return the row of a packet."""
-        return self._join(one_line(cell(packet)) for cell in PACKET_CELLS)
-
-    def _join(self, row: Iterable[str]) -> str:
-        return "  ".join(map(padded, row, self._widths)).rstrip()
 
 
 def _table_lines(rows: Sequence[RuleDrops], width: int) -> list[Line]:

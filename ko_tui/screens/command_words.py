@@ -46,7 +46,6 @@ _NOT_FIELDS = {
 SCREEN_EQUIVALENTS: Mapping[str, str] = {
     "--at": N_("Run :at TIME first."),
     "--context": N_("Run :ctx NAME first."),
-    "--packets": N_("Type :packets in Drops."),
     "--why-not": N_("Press w on the result."),
     "--reply": N_("Press b on the result."),
     "--compare": N_("Type :compare on the result."),

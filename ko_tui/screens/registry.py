@@ -43,7 +43,6 @@ _SCREENS = _MODE_SCREENS | {
     "flows": "flows.logical:FlowsScreen",
     "node flows": "flows.openflow:NodeFlowsScreen",
     "datapath": "trace.datapath:DatapathScreen",
-    "packets": "drops.packets:PacketsScreen",
     "text": "text:TextScreen",
     "follow": "follow:FollowScreen",
     "repairs": "trace.repairs:RepairsScreen",

@@ -1,4 +1,4 @@
-"""Drop sampling changes the configuration of OVN and Open vSwitch for a while; afterwards it is as before."""
+"""``cleanup`` removes what the drop sampling of ko-tui 0.2.0 left when it was killed."""
 
 from __future__ import annotations
 
@@ -8,17 +8,18 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
+from ko_tui.backend.commands.operations.temporary.journal import directory
 from tests.lab.command_line import CommandLine
-from tests.support.drop_traffic import KINDS, REPLACED, send
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES, WORKER
 
 pytestmark = pytest.mark.lab
+
+RUN = "0badcafe"
+TABLE = "38"
 
 
 def configuration(lab: Lab) -> str:
@@ -37,18 +38,53 @@ def configuration(lab: Lab) -> str:
     return "\n".join(parts)
 
 
+def leave_sampling(lab: Lab, *options: str) -> None:
+    """Write the rows and flows of a run that has set these options of NB_Global."""
+    labels = {
+        "ko-tui": RUN,
+        "ko-tui-owner": "ann",
+        "ko-tui-until": "2999-01-01T00:00:00Z",
+        "ko-tui-options": " ".join(options),
+        "ko-tui-table": TABLE,
+    }
+    for node in NODES:
+        place = lab.node_place(node.name)
+        place.run("ovs-ofctl", "add-flow", "br-int", f"table={TABLE},priority=1,actions=drop")
+        place.run(
+            *("ovs-vsctl", "--no-wait", "--", "--id=@bridge", "get", "Bridge", "br-int"),
+            *("--", "--id=@ipfix", "create", "IPFIX", 'targets="127.0.0.1:4739"'),
+            *("--", "create", "Flow_Sample_Collector_Set", "id=5", "bridge=@bridge", "ipfix=@ipfix"),
+            *(f'external_ids:{name}="{value}"' for name, value in labels.items()),
+        )
+    lab.nbctl("set", "NB_Global", ".", *(f"options:{option}=5" for option in options))
+
+
+def leave_journal(server: str) -> None:
+    collectors = [
+        {"node": node.name, "name": "collector set", "value": TABLE, "before": ""} for node in NODES
+    ]
+    journal = {
+        "run": RUN,
+        "operation": "drops --packets",
+        "context": "admin",
+        "server": server,
+        "namespace": "kube-system",
+        "started": "2026-01-02T03:04:05Z",
+        "things": [],
+        "settings": [{"node": "", "name": COLLECTOR_SET, "value": "5", "before": ""}, *collectors],
+    }
+    directory().mkdir(parents=True, exist_ok=True)
+    (directory() / f"{RUN}.json").write_text(json.dumps(journal))
+
+
 def test_a_killed_run_is_undone(running_lab: RunningLab, lab_cluster: Lab, line: CommandLine) -> None:
     lab_cluster.nbctl("set", "NB_Global", ".", f"options:{DOMAIN}=7")
     lab_cluster.sync()
     before = configuration(lab_cluster)
-    running = line.start(running_lab, "--allow-write", "drops", "--packets", "--yes", "drops")
-    assert running.stderr is not None
-    assert any("receiving from 3 of 3 nodes" in text for text in running.stderr)
-    assert COLLECTOR_SET in configuration(lab_cluster)
-    running.kill()
-    running.communicate()
-    said = line(running_lab, "cleanup")
-    assert said.status == 1 and f"{COLLECTOR_SET} in NB_Global, collector set on 3 nodes" in said.out
+    leave_sampling(lab_cluster, COLLECTOR_SET)
+    leave_journal(running_lab.url)
+    listed = line(running_lab, "cleanup")
+    assert listed.status == 1 and f"{COLLECTOR_SET} in NB_Global, collector set on 3 nodes" in listed.out
     assert line(running_lab, "--allow-write", "cleanup", "--yes", "cleanup").status == 0
     until(lambda: configuration(lab_cluster) == before, "the flows of before")
     assert line(running_lab, "cleanup").out == ""
@@ -56,23 +92,10 @@ def test_a_killed_run_is_undone(running_lab: RunningLab, lab_cluster: Lab, line:
 
 
 @pytest.mark.slow
-def test_another_machine_can_restore_it(
-    running_lab: RunningLab,
-    lab_cluster: Lab,
-    line: CommandLine,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    """Without the journal, what the nodes' collector sets say is enough."""
+def test_another_machine_can_restore_it(running_lab: RunningLab, lab_cluster: Lab, line: CommandLine) -> None:
+    """Without the journal, the collector sets of the nodes are enough."""
     before = configuration(lab_cluster)
-    running = line.start(running_lab, "--allow-write", "drops", "--packets", "--yes", "drops")
-    assert running.stderr is not None
-    assert any("receiving from 3 of 3 nodes" in text for text in running.stderr)
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "other"))
-    busy = line(running_lab, "--allow-write", "drops", "--packets", "--yes", "drops")
-    assert busy.status == 3 and "Another ko-tui process is receiving the dropped packets" in busy.err
-    running.kill()
-    running.communicate()
+    leave_sampling(lab_cluster, COLLECTOR_SET, DOMAIN)
     assert "may still be running it" in line(running_lab, "cleanup").out
     assert line(running_lab, "--allow-write", "cleanup", "--busy", "--yes", "cleanup").status == 0
     until(lambda: configuration(lab_cluster) == before, "the flows of before")
@@ -98,75 +121,3 @@ def test_a_collector_set_names_no_file_and_no_other_option(
     options = lab_cluster.nbctl("get", "NB_Global", ".", "options")
     lab_cluster.nbctl("remove", "NB_Global", ".", "options", "mine", COLLECTOR_SET)
     assert 'mine="1"' in options and COLLECTOR_SET not in options
-
-
-def test_sampling_that_is_in_use_stays_as_it_is(
-    running_lab: RunningLab, lab_cluster: Lab, line: CommandLine
-) -> None:
-    place = lab_cluster.node_place(WORKER)
-    words = ("--id=@bridge", "get", "Bridge", "br-int", "--", "create", "Flow_Sample_Collector_Set", "id=5")
-    made = place.run("ovs-vsctl", "--", *words, "bridge=@bridge").stdout.split()[-1]
-    lab_cluster.nbctl("set", "NB_Global", ".", f"options:{COLLECTOR_SET}=5")
-    before = configuration(lab_cluster)
-    try:
-        said = line(running_lab, "--allow-write", "drops", "--packets", "--yes", "drops")
-        assert (
-            said.status == 3
-            and f"Collector set 5 on {WORKER} already receives the dropped packets" in said.err
-        )
-        assert configuration(lab_cluster) == before
-    finally:
-        lab_cluster.nbctl("remove", "NB_Global", ".", "options", COLLECTOR_SET)
-        place.run("ovs-vsctl", "destroy", "Flow_Sample_Collector_Set", made)
-
-
-def test_on_the_command_line(running_lab: RunningLab, lab_cluster: Lab, line: CommandLine) -> None:
-    words = ("--allow-write", "drops", "--packets", "--json", "--node", KINDS[0].node, "--yes", "drops")
-    running = line.start(running_lab, *words)
-    assert running.stderr is not None and running.stdout is not None
-    assert any("receiving from 1 of 1 nodes" in text for text in running.stderr)
-    send(lab_cluster, KINDS[0])
-    packet = next(each for each in map(json.loads, running.stdout) if each["reason"] == "acl")
-    assert packet["object"] == {"kind": "NetworkPolicy", "namespace": "prod", "name": "np1"}
-    assert packet["from"] == "default/server" and packet["source_address"] == "10.16.0.11"
-    running.terminate()
-    running.communicate()
-    assert running.returncode == 1
-    assert line(running_lab, "cleanup").out == ""
-
-
-def test_packets_that_ovn_does_not_sample_are_counted(
-    running_lab: RunningLab, lab_cluster: Lab, line: CommandLine
-) -> None:
-    words = ("--allow-write", "drops", "--packets", "--node", REPLACED[0].node, "--yes", "drops")
-    running = line.start(running_lab, *words)
-    assert running.stderr is not None
-    assert any("receiving from 1 of 1 nodes" in text for text in running.stderr)
-    for kind in REPLACED[:2]:
-        send(lab_cluster, kind)
-    lab_cluster.wait_for_counters()
-    running.terminate()
-    _, told = running.communicate()
-    assert running.returncode == 1
-    for kind in REPLACED[:2]:
-        assert re.search(rf"more packets?, not sampled by OVN: .*\({kind.where}, {kind.node}\)", told)
-
-
-def test_read_only_it_is_refused(running_lab: RunningLab, line: CommandLine) -> None:
-    said = line(running_lab, "drops", "--packets")
-    assert said.status == 2 and "--allow-write" in said.err
-
-
-@pytest.mark.slow
-def test_a_silent_node_does_not_keep_the_others(running_lab: RunningLab, line: CommandLine) -> None:
-    opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    silent = opened.ovs(WORKER)
-    opened.close()
-    with running_lab.faults.active("no_handshake", pod=silent.name):
-        running = line.start(running_lab, "--allow-write", "drops", "--packets", "--yes", "drops")
-        assert running.stderr is not None
-        assert any("receiving from 2 of 3 nodes" in text for text in running.stderr)
-        running.terminate()
-        _, told = running.communicate()
-    assert f"{WORKER}: no packets: no listener within" in told
-    assert line(running_lab, "cleanup").out == ""

@@ -10,9 +10,8 @@ from textual.widget import Widget
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
-from ko_tui.backend.commands.drops.details import DropDetails, trace_form_line
+from ko_tui.backend.commands.drops.details import DropDetails, drop_details, trace_form_line
 from ko_tui.backend.commands.drops.query import Drops, DropsResult
-from ko_tui.backend.commands.operations.temporary.drop_sampling import MAX_NODES, SamplingPlan, plan_sampling
 from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column, node_column
@@ -21,13 +20,10 @@ from ko_tui.render.lines import Piece
 from ko_tui.render.sparkline import sparkline
 from ko_tui.screens.age import age_piece, is_old
 from ko_tui.screens.command_words import read_words
-from ko_tui.screens.confirmation import check_write_mode, confirm_change
-from ko_tui.screens.drops.packets import PacketsScreen
-from ko_tui.screens.drops.rule_screen import NO_LOGICAL_FLOW, RuleScreen
 from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object
 from ko_tui.screens.screen_query import run_query
-from ko_tui.screens.table import filter_command, pane_command
+from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets import bars
 from ko_tui.widgets.commands import Command, logs_command, object_command
@@ -38,8 +34,6 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.render.lines import Line
     from ko_tui.screens.links import ObjectLookup
 
 FIRST_SECONDS = 2.0  # until the second reading, which is the first with rates
@@ -48,12 +42,15 @@ NODES_PER_TURN = 16
 IDLE_SECONDS = 20.0  # between two readings while no key is pressed
 TREND_SECONDS = 60
 TREND_CELLS = 12
+NO_LOGICAL_FLOW = N_("No logical flow: ovn-controller created this flow itself.")
 
 
-class DropsScreen(RuleScreen[RuleDrops]):
+class DropsScreen(DetailsScreen[RuleDrops]):
     """A row for each rule that drops packets on a node, the busiest first."""
 
+    mode = "drops"
     topic = "drops"
+    enter_hint = N_("rule")
     activity = N_("reading the counters of all nodes")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("drops.details", Shortcut.DETAILS, N_("Toggle details of the selected drop")),
@@ -65,7 +62,6 @@ class DropsScreen(RuleScreen[RuleDrops]):
             N_("all"),
             action="all",
         ),
-        Command("drops.packets", None, N_("List each dropped packet in real time"), colon=("packets",)),
         Command("drops.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",)),
         Command("drops.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
         object_command("drops"),
@@ -79,6 +75,7 @@ class DropsScreen(RuleScreen[RuleDrops]):
         self._result: DropsResult | None = None
         self.shows_routine = False
         self._recent_rates: dict[object, deque[float]] = {}  # by the key of a row
+        self._details: dict[tuple[str, str], DropDetails] = {}  # by cookie and owner
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[RuleDrops]] = [
@@ -218,11 +215,21 @@ class DropsScreen(RuleScreen[RuleDrops]):
         if self.drops is not None and not any(drop.routine for drop in self.drops.rows):
             self.notices.explain_key(tr("There are no routine drops."))
 
-    def rule_of(self, row: RuleDrops) -> tuple[str, ObjectRef | None]:
-        return row.flow.cookie, row.owner
+    def show_details(self) -> None:
+        row = self.table.current
+        if not self.pane.display or row is None:
+            self.pane.show(())
+            return
+        cookie = row.flow.cookie
+        key = (cookie, row.owner_label)
+        self.pane.show(drop_lines(row, self._details.get(key), self.table.rows), stay=True)
 
-    def detail_lines(self, row: RuleDrops, details: DropDetails | None) -> list[Line]:
-        return drop_lines(row, details, self.table.rows)
+        def show(details: DropDetails) -> None:
+            self._details[key] = details
+            self.show_details()
+
+        if key not in self._details:
+            self.run_task("details", lambda session, _cancel: drop_details(session, cookie, row.owner), show)
 
     def action_trace(self) -> None:
         """Fill in the trace form from the match of the selected rule."""
@@ -243,30 +250,6 @@ class DropsScreen(RuleScreen[RuleDrops]):
             lambda session, _cancel: trace_form_line(session, drop),
             open_form,
             label=tr("resolving the packet"),
-            opens_screen=True,
-        )
-
-    def action_packets(self) -> None:
-        """List each dropped packet. This changes OVN's configuration, so it needs a confirmation."""
-        if self.session is not None and not self.session.live:
-            self.notices.warn(tr("Listing each packet needs a live cluster, but this is a snapshot."))
-            return
-        refusal = tr("Listing each packet changes the OVN configuration, but ko-tui is read-only.")
-        if not check_write_mode(self, refusal):
-            return
-        node = self.current_node()
-        is_large = self.drops is not None and self.drops.nodes > MAX_NODES
-        nodes = [node] if is_large and node else []  # none means all
-
-        def confirm(plan: SamplingPlan) -> None:
-            effects: list[Line] = [[(tr(line), "warn")] for line in plan.effect.split("\n")]
-            confirm_change(self, effects, plan.target, lambda: self.app.push_screen(PacketsScreen(plan)))
-
-        self.run_task(
-            "plan",
-            lambda session, _cancel: plan_sampling(session, nodes),
-            confirm,
-            label=tr("checking drop sampling"),
             opens_screen=True,
         )
 

@@ -10,10 +10,8 @@ from msgspec import structs
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
-from ko_tui.backend.commands.drops.packets import DroppedPacket
 from ko_tui.config import Settings
 from ko_tui.screens.drops.counters import DropsScreen
-from ko_tui.screens.drops.packets import PacketsScreen
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from tests.integration.screens.conftest import Driven, Running
@@ -151,48 +149,6 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
         assert counting.looks == looks and not screen.tasks
         await driven.press("7")
         await driven.until(lambda: counting.looks > looks)
-
-
-async def test_packets_are_not_listed_on_a_snapshot(running: Running) -> None:
-    async with running((120, 40), open_session=open_model, settings=STARTS) as driven:
-        await driven.command("packets")
-        await driven.sees("needs a live cluster, but this is a snapshot")
-
-
-async def test_packets_are_not_listed_in_read_only_mode(running: Running) -> None:
-    async with running((120, 40), settings=STARTS) as driven:
-        await driven.until(lambda: driven.app.session_holder.opened)
-        await driven.command("packets")
-        await driven.sees("changes the OVN configuration", "--allow-write")
-
-
-def dropped(number: int) -> DroppedPacket:
-    return DroppedPacket(
-        float(number), "worker", "default/client", f"10.16.0.9:{number}", "udp", "ovn-default ls_out_acl",
-        "ls_out_acl", "acl", "blocked by NetworkPolicy prod/np1", None, "5f0c1a2b",
-    )  # fmt: skip
-
-
-async def test_the_newest_packets_stay_in_sight(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("ko_tui.screens.drops.packets.MAX_PACKETS", 60)
-    async with running((120, 40), open_session=open_model, settings=STARTS) as driven:
-        screen = PacketsScreen()
-        await driven.app.push_screen(screen)
-
-        async def arrive(*numbers: int) -> None:
-            screen._packet_queue.extend(map(dropped, numbers))
-            screen._flush()
-            await driven.settled()
-
-        await arrive(*range(50))
-        await arrive(*range(50, 100))
-        await driven.sees("10.16.0.9:99", "100 packets", "Only the newest 60 packets are listed.")
-        await driven.press("enter")
-        await driven.sees("Packet", "default/client → 10.16.0.9:99")
-        screen._lost = 7
-        await arrive(*range(100, 130))  # the packet whose details are open stays the current one
-        await driven.sees("130 packets, 7 lost")
-        assert screen.table.current == dropped(99)
 
 
 async def test_nodes_that_were_not_read_do_not_count_as_no_drops(

@@ -9,7 +9,6 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.access.guard.tables import ALL_FLOWS
@@ -27,7 +26,6 @@ from ko_tui.backend.commands.drops.node_counters import (
     parse_filtered,
     parse_tables,
 )
-from ko_tui.backend.commands.drops.packets import DroppedPacket
 from ko_tui.backend.commands.drops.rules import CookieRows, RuleResolver
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.owners import flow_objects
@@ -39,7 +37,7 @@ from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
-from ko_tui.render.drops import PacketColumns, drop_lines, drops_lines
+from ko_tui.render.drops import drop_lines, drops_lines
 from ko_tui.render.folding import folded
 from ko_tui.render.lines import plain
 from ko_tui.util.clock import now
@@ -270,15 +268,6 @@ def test_a_span_counts_from_the_first_reading(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr("ko_tui.backend.commands.query.check_need", lambda *_: None)
     main([ON_MODEL, "drops", "--for", "6s"])
     assert waited[0] == 4
-
-
-def test_columns_of_packets_stay_where_they_are() -> None:
-    short, long = (
-        DroppedPacket(0.0, "node-1", source, "10.0.0.1", "tcp", "", "", "acl", "rule", None, "")
-        for source in ("a/b:1", "a-namespace/a-pod-with-a-long-name:40000")
-    )
-    lines = PacketColumns([Endpoint("pod", "a-pod-with-a-long-name", "a-namespace")])
-    assert len({line.index("10.0.0.1") for line in map(lines.row, (short, long, short))}) == 1
 
 
 def test_the_table_fits_a_narrow_terminal() -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
 SIZE_AGE = 60.0  # seconds
@@ -28,11 +27,3 @@ def max_flows(cluster: Cluster, max_age: float = SIZE_AGE) -> int | None:
         return int(cells[1]) // CELLS_PER_FLOW if cells else None
 
     return cluster.cache.get("southbound-size", fetch, max_age=max_age).value
-
-
-def is_large(cluster: Cluster) -> bool:
-    """Return whether reading all logical flows would burden the cluster; True if its server does not respond."""
-    try:
-        return cluster.live and (max_flows(cluster) or 0) > LARGE_FLOWS
-    except KoError:
-        return True

@@ -150,7 +150,7 @@ def listen_to_acls(cluster: Cluster, node: str, *, cancel: Cancel, on_cookie: Ca
     if failure := describe_failure(run):
         raise ClusterError(
             tr("No samples from node {node}: {why}", node=node, why=failure),
-            tr("They need Open vSwitch 3.4 and a kernel with psample. ko-tui drops --packets does not."),
+            tr("They need Open vSwitch 3.4 and a kernel with psample. To count drops: ko-tui drops"),
             title=tr("No ACL samples"),
         )
 
@@ -200,7 +200,7 @@ def _sampling_group(cluster: Cluster) -> str:
         raise ClusterError(
             tr("ACL sampling is off: kube-ovn-cni runs without {option}true.", option=_ENABLE_OPTION),
             tr(
-                "It needs OVN 24.09, Open vSwitch 3.4 and a kernel with psample. ko-tui drops --packets does not."
+                "It needs OVN 24.09, Open vSwitch 3.4 and a kernel with psample. To count drops: ko-tui drops"
             ),
             title=tr("No ACL samples"),
         )

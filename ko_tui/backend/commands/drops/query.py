@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Annotated, ClassVar
 
-from msgspec import Struct
-
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.drops.counters import MAX_NODES, DropReport, RuleDrops, read_drop_counters
-from ko_tui.backend.commands.drops.packets import DroppedPacket
-from ko_tui.backend.commands.drops.sampling import MAX_SECONDS, SamplingSummary, sample_dropped_packets
-from ko_tui.backend.commands.operations.leftover_notes import note_left
-from ko_tui.backend.commands.operations.temporary.drop_sampling import plan_sampling
-from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, Write, option
-from ko_tui.backend.model.finding import Finding, Severity, unread
+from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, option
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
@@ -61,20 +54,11 @@ class DropsResult(Result, frozen=True):
         )
 
 
-class PacketRow(Struct, frozen=True):
-    """One line of ``drops --packets``. Lines are printed at once, so the columns must fit all ``endpoints``."""
-
-    packet: DroppedPacket
-    endpoints: Sequence[Endpoint]
-    is_first: bool
-
-
-class Drops(Query[DropsResult | Result], frozen=True):
+class Drops(Query[DropsResult], frozen=True):
     """Count dropped packets on the nodes, with the rule and the object that drop them. The kernel's drops in
     conntrack, devices and qdiscs are included. Routine drops, such as copies of multicast packets, are not. It prints
-    the totals of up to 32 nodes once; --for and --watch add rates. --packets changes the
-    configuration of OVN while it runs; drops that OVN does not sample are counted at the end. Exit status 0: no
-    drops; 1: drops; 3: a node could not be read."""
+    the totals of up to 32 nodes once; --for and --watch add rates. Exit status 0: no drops;
+    1: drops; 3: a node could not be read."""
 
     watch: Annotated[bool, option("refresh every --interval seconds until Ctrl-C", "-w")] = False
     duration: Annotated[
@@ -82,7 +66,6 @@ class Drops(Query[DropsResult | Result], frozen=True):
     ] = ""
     interval: Annotated[float, option("seconds between refreshes (default 5)")] = 5.0
     all: Annotated[bool, option("list routine drops too")] = False
-    packets: Annotated[bool, option("list each dropped packet (OVN 22.12 or later, --allow-write)")] = False
     node: Annotated[tuple[str, ...], option("read only this node; may be repeated", metavar="NODE")] = ()
     all_nodes: Annotated[bool, option("read every node each time")] = False
     previous: DropReport | None = None  # the reading from which rates are measured
@@ -90,34 +73,26 @@ class Drops(Query[DropsResult | Result], frozen=True):
 
     @property
     def streams(self) -> bool:
-        return self.packets or self.watch
+        return self.watch
 
     def needs(self) -> Iterator[Need]:
-        if self.packets:
-            yield Live("drops --packets")
-            yield Write(tr("drops --packets changes the OVN configuration"), confirms=True)
-        elif self.duration and parse_duration(self.duration, "--for"):
+        if self.duration and parse_duration(self.duration, "--for"):
             yield Live("drops --for")
 
     def validate(self, options: SessionOptions) -> None:
-        if self.packets:
-            if self.duration and parse_duration(self.duration, "--for") > MAX_SECONDS:
-                raise UsageError(tr("--packets lasts an hour at most."), tr("Use --for 1h or less."))
-        elif self.watch and self.duration:
+        if self.watch and self.duration:
             raise UsageError(
                 tr("Use either --watch or --for, not both."), tr("--for counts the drops over a period.")
             )
-        elif not _MIN_INTERVAL <= self.interval <= _DAY:
+        if not _MIN_INTERVAL <= self.interval <= _DAY:
             raise UsageError(
                 tr("Invalid interval: {seconds:g} s.", seconds=self.interval),
                 tr("Use a number of seconds from 1 to 86400."),
             )
 
-    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> Result:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> DropsResult:
         for node in self.node:
             require_node(cluster, node)
-        if self.packets:
-            return self._list_packets(cluster, cancel, frontend)
         with frontend.interruptible(tr("stopping")):
             report = self._read(cluster, self.previous, cancel)
             if self.duration:
@@ -149,36 +124,6 @@ class Drops(Query[DropsResult | Result], frozen=True):
                 frontend.update(DropsResult.of(report))
         return report
 
-    def _list_packets(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> Result:
-        plan = plan_sampling(cluster, self.node)
-        frontend.confirm(plan.effect, target=plan.target)
-        endpoints = cluster.inventory().endpoints
-        seconds = int(parse_duration(self.duration, "--for")) if self.duration else MAX_SECONDS
-        listed = 0
-
-        def show(packets: Iterable[DroppedPacket]) -> None:
-            nonlocal listed
-            for packet in packets:
-                if self.all or not packet.routine:
-                    frontend.emit(packet if self.json else PacketRow(packet, endpoints, is_first=not listed))
-                    listed += 1
-
-        with frontend.interruptible(tr("stopping; the configuration is being restored")):
-            summary = sample_dropped_packets(
-                cluster, plan, cancel=cancel, on_packets=show, on_text=frontend.note, seconds=max(seconds, 1)
-            )
-        _note_problems(summary, frontend)
-        return Result(
-            ok=_no_drops(
-                has_drops=bool(listed or summary.unsampled),
-                is_incomplete=bool(summary.failed or summary.left),
-            ),
-            findings=[
-                *_drop_findings(listed + sum(row.new or 0 for row in summary.unsampled)),
-                *(unread(node, reason, about=node) for node, reason in summary.failed.items()),
-            ],
-        )
-
 
 def _drop_findings(count: int) -> list[Finding]:
     title = tr("Dropped packets: {count:,}", count=count)
@@ -189,13 +134,3 @@ def _no_drops(*, has_drops: bool, is_incomplete: bool) -> bool | None:
     if has_drops:
         return False
     return None if is_incomplete else True
-
-
-def _note_problems(summary: SamplingSummary, frontend: Frontend) -> None:
-    for node, reason in summary.failed.items():
-        frontend.note(tr("{node}: no packets: {why}", node=node, why=reason))
-    if summary.lost:
-        frontend.note(
-            tr("{lost:,} packets are missing: their records were lost on a node", lost=summary.lost)
-        )
-    note_left(summary.left, frontend)

@@ -1,4 +1,4 @@
-"""Read and restore the settings of drop sampling: options of NB_Global, and a collector set on each node.
+"""Find and remove what the drop sampling of ko-tui 0.2.0 left: options of NB_Global, and collector sets on nodes.
 
 Source: ovn-nb(5), and Flow_Sample_Collector_Set in ovs-vswitchd.conf.db(5).
 """
@@ -46,7 +46,7 @@ def global_options(cluster: Cluster) -> Mapping[str, str]:
     return dict(rows[0]["options"] or {}) if rows else {}
 
 
-def set_options(cluster: Cluster, values: Mapping[str, str]) -> None:
+def _set_options(cluster: Cluster, values: Mapping[str, str]) -> None:
     """Set options of NB_Global in one transaction. An option with the value "" is removed."""
     assignments = [f"options:{name}={value}" for name, value in values.items() if value]
     commands = ["--", "set", "NB_Global", ".", *assignments] if assignments else []
@@ -63,7 +63,7 @@ def ovs_nodes(cluster: Cluster) -> list[str]:
     return sorted({Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
 
 
-def run_on_node(cluster: Cluster, node: str, argv: Sequence[str], *, writes: bool = False) -> str:
+def _run_on_node(cluster: Cluster, node: str, argv: Sequence[str], *, writes: bool = False) -> str:
     """Run a tool in the Open vSwitch pod of a node and return its output. Raises a ClusterError if it fails."""
     return require_success(cluster.run(cluster.ovs(node), tuple(argv), timeout=15, writes=writes)).stdout
 
@@ -72,7 +72,7 @@ def collector_sets(cluster: Cluster, node: str, *, condition: str) -> list[Row]:
     """Return ``_uuid`` and ``external_ids`` of a node's collector sets that meet a condition of ovs-vsctl find."""
     options = ("--timeout=10", "--format=json", "--columns=_uuid,external_ids")
     return parse_table(
-        run_on_node(cluster, node, ("ovs-vsctl", *options, "find", _COLLECTOR_TABLE, condition))
+        _run_on_node(cluster, node, ("ovs-vsctl", *options, "find", _COLLECTOR_TABLE, condition))
     )
 
 
@@ -100,7 +100,7 @@ def _restore_options(cluster: Cluster, options: Sequence[ChangedSetting]) -> Non
         option.name: option.before for option in options if current.get(option.name) == option.value
     }
     if old_values:
-        set_options(cluster, old_values)
+        _set_options(cluster, old_values)
 
 
 def _remove_collector(cluster: Cluster, setting: ChangedSetting, run: str) -> None:
@@ -114,9 +114,9 @@ def _remove_collector(cluster: Cluster, setting: ChangedSetting, run: str) -> No
         return
     if rows:
         destroy = ("ovs-vsctl", "--no-wait", "--timeout=10", "--if-exists", "destroy", _COLLECTOR_TABLE)
-        run_on_node(cluster, node, (*destroy, *(str(row["_uuid"]) for row in rows)), writes=True)
+        _run_on_node(cluster, node, (*destroy, *(str(row["_uuid"]) for row in rows)), writes=True)
     if setting.value != "0":
         flow = f"table={setting.value},priority={FLOW_PRIORITY}"
-        run_on_node(
+        _run_on_node(
             cluster, node, ("ovs-ofctl", "--timeout=10", "--strict", "del-flows", BRIDGE, flow), writes=True
         )

@@ -1,4 +1,4 @@
-"""Create objects and change settings for the duration of a ``with`` block.
+"""Create objects for the duration of a ``with`` block.
 
 ``with TemporaryObjects(cluster, "perf") as objects`` undoes everything at the end, even after an error. If the process
 is killed, ``leftovers.py`` finds what remains.
@@ -7,8 +7,6 @@ is killed, ``leftovers.py`` finds what remains.
 from __future__ import annotations
 
 import secrets
-import threading
-from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject
@@ -18,7 +16,6 @@ from ko_tui.backend.access.source import (
     Resource,
 )
 from ko_tui.backend.commands.operations.temporary.journal import (
-    ChangedSetting,
     ObjectKey,
     RunJournal,
     save,
@@ -69,7 +66,6 @@ class TemporaryObjects:
         )
         self._doubtful: set[ObjectKey] = set()
         self._file_lock = locked(self._journal.path)
-        self._settings_lock = threading.Lock()
 
     def __enter__(self) -> TemporaryObjects:
         self._file_lock.__enter__()
@@ -79,8 +75,6 @@ class TemporaryObjects:
         try:
             if self._journal.objects:
                 self._on_text(tr("removing the created objects"))
-            if self._journal.settings:
-                self._on_text(tr("restoring the configuration"))
             self.left = undo(self.cluster, self._journal, doubtful=self._doubtful, on_text=self._on_text)
         finally:
             self._file_lock.__exit__(None, None, None)
@@ -92,12 +86,6 @@ class TemporaryObjects:
     def labels(self) -> dict[str, str]:
         """Return the labels of everything that this run creates."""
         return run_labels(self.run, self.operation)
-
-    def record(self, settings: Sequence[ChangedSetting]) -> None:
-        """Write settings to the journal. Call this before changing them; it is thread-safe."""
-        with self._settings_lock:
-            self._journal.settings += settings
-            save(self._journal)
 
     def create(self, resource: Resource, manifest: JsonObject) -> KubeObject:
         """Write an object to the journal, then create it. It is removed at the end, even if this raises an error."""
