@@ -115,11 +115,6 @@ COMMON_OPTIONS = (
 )
 """Every command takes these, before or after its name."""
 
-CONTINUE_IN = GlobalOption(
-    "--continue-in",
-    N_("continue the trace in this context or snapshot if the packet leaves through a transit switch"),
-    "CONTEXT",
-)
 AT = GlobalOption(
     "--at", N_("use the OVN databases of an earlier time: 20m, 14:03:22, or the number of a change"), "TIME"
 )
@@ -127,7 +122,6 @@ LARGE = GlobalOption("--large", N_("read a database log of more than 100 MB with
 
 SCREEN_OPTIONS = (
     *COMMON_OPTIONS,
-    CONTINUE_IN,
     AT,
     GlobalOption("--command", N_("run this : command at the start, such as 'why prod/api'"), "COMMAND"),
     GlobalOption("--dashboard", N_("show only Status, for a wall display")),
@@ -148,7 +142,7 @@ _VALUE_FLAGS = frozenset(flag for option in SCREEN_OPTIONS if option.takes_value
 def optional_options(flags: Sequence[str]) -> list[GlobalOption]:
     """Return the options that a query names in its ``cluster_options``. ``--at`` includes ``--large``."""
     wanted = {*flags, "--large"} if "--at" in flags else {*flags}
-    return [option for option in (CONTINUE_IN, AT, LARGE) if option.flag in wanted]
+    return [option for option in (AT, LARGE) if option.flag in wanted]
 
 
 def default_args() -> SimpleNamespace:

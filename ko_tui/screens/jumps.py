@@ -42,11 +42,10 @@ def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
 
 def open_traced_flows(screen: BaseScreen, selected: ExplainedStage, stages: Sequence[ExplainedStage]) -> None:
     """Open the datapath of a stage on its flow, with all flows marked that the packet matched there."""
-    place = selected.cluster, selected.datapath
     uuids = [selected.stage.uuid]
     omitted: set[tuple[str, int]] = set()
     for index, stage in enumerate(stages):
-        if (stage.cluster, stage.datapath) == place:
+        if stage.datapath == selected.datapath:
             uuids.append(stage.stage.uuid)
             omitted.update((stage.pipeline, table) for table in omitted_tables(stages, index))
     traced = TracedFlows(uuids, omitted)

@@ -95,7 +95,7 @@ def test_rows_and_a_trace_follow(moving: Moving) -> None:
     session.leader("nb")
     for database in ("nb", "sb"):
         moving.move(database)
-    assert trace_whole_path(session, session.other, plan).explained.verdict is Verdict.DELIVERED
+    assert trace_whole_path(session, plan).explained.verdict is Verdict.DELIVERED
     assert session.rows("nb", "Logical_Router", ("name",)).value
     [traced] = moving.of("ovn-trace")  # it runs on any current member, so it is not repeated
     assert traced.exit_code == 0 and "--no-leader-only" in traced.argv
@@ -152,7 +152,7 @@ def test_a_leader_that_dies_under_a_trace(moving: Moving) -> None:
     dead = cluster.leader("sb")
     cluster.kill_raft_member(dead, "sb")
     try:
-        result = trace_whole_path(session, session.other, plan)
+        result = trace_whole_path(session, plan)
         assert result.explained.verdict is Verdict.DELIVERED
         assert not [note for note in result.explained.notes if "out of date" in note]
         assert result.commands[-1].pod.name != moving.pod(dead)
@@ -196,7 +196,7 @@ def test_waiting_for_an_election_is_cancelled_at_once(
 
     def trace() -> None:
         try:
-            ended.append(trace_whole_path(session, session.other, plan, cancel=cancel))
+            ended.append(trace_whole_path(session, plan, cancel=cancel))
         except ExecCancelledError as error:
             ended.append(error)
 

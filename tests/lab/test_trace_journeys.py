@@ -12,8 +12,8 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.return_path import reply_request
-from ko_tui.backend.paths.trace.whole import check_return_path, trace_request, trace_whole_path
+from ko_tui.backend.paths.trace.return_path import reply_request, trace_return_path
+from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
 from tests.support.lab.places import until
@@ -80,7 +80,7 @@ def test_journeys(
     session: Cluster, line: str, changes: dict[str, object], verdict: Verdict | None, end: str
 ) -> None:
     plan = prepare_trace(session, replace(parse_line(line), **changes))  # type: ignore[arg-type]
-    result = trace_whole_path(session, session.other, plan)
+    result = trace_whole_path(session, plan)
     explained = result.explained
     printed = result.commands[-1].stdout
     assert holds_lines(parse(printed), printed) and explained.trace.text == printed
@@ -161,7 +161,7 @@ def test_the_reply_of_a_service_connection(session: Cluster) -> None:
     ],
 )
 def test_whether_the_answer_comes_back(session: Cluster, line: str, why: str | None) -> None:
-    found = check_return_path(session, trace_request(session, parse_line(line)))
+    found = trace_return_path(session, trace_request(session, parse_line(line)))
     if why is None:
         assert found is None
     else:

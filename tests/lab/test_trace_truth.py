@@ -225,7 +225,7 @@ def test_a_service_of_the_overlay_called_from_the_underlay(running_lab: RunningL
         open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     ) as session:
         plan = prepare_trace(session, parse_line("default/underlay svc/kube-system/kube-dns udp 53"))
-        diagnosis = trace_whole_path(session, session.other, plan).diagnosis
+        diagnosis = trace_whole_path(session, plan).diagnosis
     assert (diagnosis.verdict, diagnosis.deciding.key) == (Verdict.UNKNOWN, "behind_nodes")
 
 

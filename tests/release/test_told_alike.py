@@ -14,7 +14,8 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
+from ko_tui.backend.paths.trace.return_path import trace_return_path
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
@@ -173,7 +174,7 @@ def test_the_same_is_told(running_lab: RunningLab, name: str) -> None:
         session = open_session(options)
         try:
             result = trace_request(session, parse_line(state.packet))
-            back = check_return_path(session, result)
+            back = trace_return_path(session, result)
             (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
             followed = "\n".join(map(plain, follow_lines(follow(session, result, probe=True))))
         finally:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.audit import AuditLog
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.kube.kubeconfig import Impersonation, load_kubeconfig
+from ko_tui.backend.access.kube.kubeconfig import Impersonation
 from ko_tui.backend.access.source import Source
 from ko_tui.util.login import LoginTerminal
 
@@ -24,8 +24,6 @@ def open_session(options: SessionOptions) -> Cluster:
     """
     session = _open_one(options)
     session.earlier_snapshots = [_open_one(SessionOptions(snapshot=file)) for file in options.history]
-    if options.continue_in:
-        session.other = _open_one(_options_of_other(options))
     return session
 
 
@@ -42,32 +40,6 @@ def read_only_view(cluster: Cluster, namespace: str = "") -> Cluster:
     view.options = replace(options, mode=mode, namespace=namespace or options.namespace, is_long_lived=False)
     view.runner = cluster.runner.read_only()
     return view
-
-
-def in_context(options: SessionOptions, context: str) -> SessionOptions:
-    """Return the options for another context. From the cluster of ``continue_in``, traces continue in the first one."""
-    previous = ""
-    if context == options.continue_in:
-        previous = options.context or load_kubeconfig(options.kubeconfig or None).current
-    return replace(options, context=context, continue_in=previous or options.continue_in)
-
-
-def _options_of_other(options: SessionOptions) -> SessionOptions:
-    """Return the options of the cluster that ``continue_in`` names: a file, else a context."""
-    name = options.continue_in
-    saved = Path(name).is_file()
-    return replace(
-        options,
-        context="" if saved else name,
-        snapshot=name if saved else "",
-        more_files=(),
-        central_context="",
-        central_namespace="",
-        continue_in="",
-        demo=False,
-        kube_ovn_namespace="",
-        mode="strict" if options.mode == "strict" else "read-only",
-    )
 
 
 def _open_one(options: SessionOptions) -> Cluster:

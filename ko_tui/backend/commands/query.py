@@ -40,7 +40,7 @@ The type of a field decides how it is parsed, so its names must be imported at r
 - The ``metavar`` selects what a shell completes: ``FILE``, ``POD``, ``NODE`` and others; see ``cli/completion.py``.
 - An argument with a default is optional. A field with neither marker is only for callers in Python.
 
-Global options, such as ``-n`` or ``--snapshot``, are in ``cluster.options``. For ``--at`` and ``--continue-in`` see
+Global options, such as ``-n`` or ``--snapshot``, are in ``cluster.options``. For ``--at`` see
 ``Query.cluster_options``. A command that repeats or streams sets ``Query.streams`` and calls ``Frontend.update``,
 ``emit`` or ``write``. Long work reports through ``backend.access.progress``.
 Helpers that several commands share: ``trace.ping_note``, ``cluster.selection`` and
@@ -299,7 +299,7 @@ def _struct_to_json(struct: Struct) -> dict[str, Any]:
 
 R = TypeVar("R", bound=Result)
 R_co = TypeVar("R_co", bound=Result, covariant=True)
-ClusterOption = Literal["--namespace", "--at", "--large", "--continue-in"]
+ClusterOption = Literal["--namespace", "--at", "--large"]
 
 
 class Query(Struct, Generic[R_co], frozen=True, kw_only=True):

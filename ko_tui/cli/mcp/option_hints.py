@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ko_tui.backend.commands.query_fields import query_fields
-from ko_tui.cli.global_options import AT, CONTINUE_IN, LARGE
+from ko_tui.cli.global_options import AT, LARGE
 from ko_tui.cli.mcp.tools import TOOLS, McpTool
 from ko_tui.query_loader import load_query
 from ko_tui.util.regex import regex
@@ -22,7 +22,7 @@ def option_equivalents(tool: McpTool) -> dict[str, str]:
     """Return each option that the texts of a tool may name, with what replaces it; "" if MCP has no equivalent."""
     parameters = tool.parameters()
     fields = [*query_fields(load_query(tool.command))]
-    equivalents = dict.fromkeys((AT.flag, CONTINUE_IN.flag, LARGE.flag), "")
+    equivalents = dict.fromkeys((AT.flag, LARGE.flag), "")
     if "destination" in parameters:  # its answers quote traces
         fields += query_fields(load_query(TOOLS["trace"].command))
     equivalents |= {flag: "" for field in fields for flag in field.flags}

@@ -36,9 +36,8 @@ class SharedSession:
                 yield saved
             return
         session = self._open()
-        for cluster in filter(None, (session, session.other)):
-            cluster.cache.forget()
-            cluster.source.forget()
+        session.cache.forget()
+        session.source.forget()
         watchdog = threading.Timer(GRACE_SECONDS, self._close_if_silent, (session,))
         watchdog.daemon = True
         cancel.on_cancel(watchdog.start)

@@ -91,7 +91,6 @@ class ExplainedStage(Struct):
     objects: list[ObjectRef] = field(default_factory=list)
     quiet: bool = False  # it only continues to the next table, so it may be hidden
     use: str = ""  # what Kube-OVN uses the flow's priority for
-    cluster: str = ""  # of a stage in another cluster
     node: str = ""  # where the stage runs, if known
     packet_before: dict[str, str] = field(default_factory=dict)
     reads: list[RegisterValue] = field(default_factory=list)  # with their values before the stage

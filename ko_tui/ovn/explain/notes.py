@@ -11,6 +11,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedStage
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.reasons import reason_text
+from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import known_value
 from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.output.trace_model import (
@@ -35,6 +36,7 @@ _ASSUMPTION_NOTES = {
     "default_ct": "note.default_ct",
     "chassisredirect": "note.gateway",
 }
+_HEADER_FIELD = regex(r"(?:eth|ip[46]|tcp|udp|sctp)\.(?:src|dst)|ip\.ttl|icmp[46]\.type")
 
 
 def trace_notes(trace: Trace, stages: Sequence[ExplainedStage], names: ObjectNames) -> list[str]:
@@ -45,6 +47,7 @@ def trace_notes(trace: Trace, stages: Sequence[ExplainedStage], names: ObjectNam
         *_missing_openflow(stages),
         *_dropped_reply(trace),
         *_open_ends(trace),
+        *_other_zone(trace, stages),
         *_truncation(trace, stages),
         *_dropped_copies(trace, stages, names),
         *(note for stage in stages for note in _stage_notes(stage)),
@@ -125,9 +128,28 @@ def _dropped_reply(trace: Trace) -> Iterator[str]:
         )
 
 
+def _other_zone(trace: Trace, stages: Sequence[ExplainedStage]) -> Iterator[str]:
+    """Yield how to trace a packet behind a transit switch, whose ports have the same names in every zone."""
+    for outcome in trace.outcomes:
+        if outcome.reason == REMOTE:
+            last = next((stage for stage in stages if stage.stage is outcome.stage), None)
+            yield text_for("note.remote", packet=_microflow_after(last))
+
+
+def _microflow_after(stage: ExplainedStage | None) -> str:
+    """Return a packet as it leaves a stage, in the syntax of ovn-trace; a placeholder if it is not known."""
+    if stage is None or stage.block is None:
+        return "PACKET"
+    fields = {name: value for name, value in stage.packet.items() if _HEADER_FIELD.fullmatch(name)}
+    if "ip.ttl" not in fields or UNKNOWN in fields.values():
+        return "PACKET"
+    terms = (f"{name}=={value}" for name, value in fields.items())
+    return " && ".join([f'inport=="{stage.block.inport}"', *terms])
+
+
 def _open_ends(trace: Trace) -> Iterator[str]:
     reasons = {outcome.reason for outcome in trace.outcomes}
-    for reason in (GATEWAY_SNAT, IMPOSSIBLE_STATE, REMOTE):
+    for reason in (GATEWAY_SNAT, IMPOSSIBLE_STATE):
         if reason in reasons:
             yield text_for(f"note.{reason}")
     if UNFINISHED in reasons and trace.verdict is not Verdict.UNKNOWN:

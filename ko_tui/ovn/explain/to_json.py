@@ -45,7 +45,7 @@ def stage_json(stage: ExplainedStage) -> dict[str, Any]:
     """Return one stage of a trace as plain values."""
     flow = stage.stage
     return {
-        **fields_of(stage, "cluster datapath pipeline depth"),
+        **fields_of(stage, "datapath pipeline depth"),
         "table": flow.table,
         "stage": flow.name,
         **fields_of(stage, "known quiet"),

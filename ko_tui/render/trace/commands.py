@@ -50,7 +50,7 @@ def shell_commands(result: TraceResult) -> list[str]:
     if result.datapath is not None:
         runs += result.datapath.commands
     commands = [run.kubectl() for run in runs] or [shlex.join(part.plan.ovn_trace) for part in result.parts]
-    return commands if result.cluster else [trace_command(result.plan), *commands]
+    return [trace_command(result.plan), *commands]
 
 
 def trace_command(plan: TracePlan) -> str:

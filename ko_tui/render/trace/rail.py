@@ -189,16 +189,11 @@ def _reached_receiver(rail: Rail, stage: ExplainedStage, address: str) -> tuple[
     return _endpoint((signs.filled, "good"), port or ending.target, address, "strong"), (note, "dim")
 
 
-def datapath_label(stage: ExplainedStage) -> str:
-    """Return ``ovn-default``, or ``az2: ovn-default`` for a datapath of another cluster."""
-    return f"{stage.cluster}: {stage.datapath}" if stage.cluster else stage.datapath
-
-
 def _datapath_title(stage: ExplainedStage) -> Line:
     is_router = stage.stage.name.startswith("lr_")
     return [
         (f" {tr('router') if is_router else tr('switch')} ", "dim"),
-        (one_line(datapath_label(stage)), "head"),
+        (one_line(stage.datapath), "head"),
     ]
 
 

@@ -22,7 +22,7 @@ from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import BLANK, Line, Piece, points, section, spaced, text_lines
 from ko_tui.render.trace.packet import state_lines
 from ko_tui.render.trace.path import picture, without_repeated_notes
-from ko_tui.render.trace.rail import datapath_label, verbose_rail_lines
+from ko_tui.render.trace.rail import verbose_rail_lines
 from ko_tui.render.trace.stage_card import read_items
 from ko_tui.render.trace.verdict import note_lines, verdict_line
 from ko_tui.util.escaping import one_line, visible
@@ -78,7 +78,7 @@ def _group_key(stage: ExplainedStage) -> tuple[str, str, int]:
 
 def group_title(stage: ExplainedStage) -> str:
     """Return ``ovn-default  ingress``, and for a branch also its kind and ports."""
-    title = f"{one_line(datapath_label(stage))}  {stage.pipeline}".strip()
+    title = f"{one_line(stage.datapath)}  {stage.pipeline}".strip()
     if not stage.depth or stage.block is None:
         return title
     kind = "" if stage.block.kind in ("ingress", "egress") else stage.block.kind
@@ -113,7 +113,7 @@ def _heading_lines(stage: ExplainedStage, outcomes: Sequence[Outcome]) -> list[L
         "table {table}, {pipeline} of {datapath}",
         table=flow.table,
         pipeline=stage.pipeline or "pipeline",
-        datapath=datapath_label(stage),
+        datapath=stage.datapath,
     )
     lines: list[Line] = [
         [(visible(stage.title) or one_line(flow.name), "head")],

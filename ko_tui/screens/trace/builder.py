@@ -340,7 +340,7 @@ class BuilderScreen(FormScreen):
 
         def trace(session: Cluster, cancel: Cancel) -> TraceResult:
             return trace_whole_path(
-                session, session.other, plan or prepare_trace(session, request, cancel=cancel), cancel=cancel
+                session, plan or prepare_trace(session, request, cancel=cancel), cancel=cancel
             )
 
         def open_result(result: TraceResult) -> None:

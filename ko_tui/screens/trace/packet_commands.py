@@ -38,8 +38,6 @@ class PacketCommands:
     def action_reply(self) -> None:
         screen = self._screen
         result = screen.result
-        if not screen.check_began_here():
-            return
         if result.return_path is not None:
             self._open_reply(result.return_path.result)
             return
@@ -92,8 +90,7 @@ class PacketCommands:
             screen.show_text(tr("Repairs"), lines=render())
 
     async def action_edit(self) -> None:
-        if self._screen.check_began_here():
-            await self._screen.app.push_screen(make_screen("trace", self._screen.result.plan.request))
+        await self._screen.app.push_screen(make_screen("trace", self._screen.result.plan.request))
 
     def action_follow(self) -> None:
         self._follow(probe=False)
@@ -103,7 +100,7 @@ class PacketCommands:
         screen = self._screen
         refusal = tr("A probe sends packets, but ko-tui is read-only.")
         advice = tr("Start ko-tui with --allow-write, or press f to count the packets of the pod itself.")
-        if not (screen.check_began_here() and check_write_mode(screen, refusal, advice)):
+        if not check_write_mode(screen, refusal, advice):
             return
         try:
             require_sender_in_cluster(screen.result)
@@ -116,8 +113,6 @@ class PacketCommands:
 
     def _follow(self, *, probe: bool) -> None:
         screen = self._screen
-        if not screen.check_began_here():
-            return
         assert screen.session is not None
         try:
             require_live_cluster(screen.session)

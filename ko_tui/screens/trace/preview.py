@@ -141,5 +141,5 @@ def _trace(session: Cluster, plan: TracePlan, cancel: Cancel) -> TraceResult | N
     """Return the full trace with its reply for a snapshot; for a live cluster, what the flows alone decide."""
     if session.live:
         return trace_by_flows(session, plan)
-    result = trace_whole_path(session, session.other, plan, cancel=cancel)
+    result = trace_whole_path(session, plan, cancel=cancel)
     return with_round_trip(session, result, cancel, Frontend())

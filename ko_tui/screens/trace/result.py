@@ -12,7 +12,7 @@ from textual.widgets import Static
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.backend.paths.trace.service import with_endpoint
-from ko_tui.backend.paths.trace.whole import cluster_of, trace_request
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
@@ -173,7 +173,7 @@ class TraceScreen(VerdictScreen):
         def find(session: Cluster, _cancel: Cancel) -> list[dict[str, ObjectRef]]:
             return [
                 flow_objects(
-                    cluster_of(session, part),
+                    session,
                     [stage.stage.uuid for stage in part.explained.stages if stage.stage.uuid],
                 )
                 for part in result.parts
@@ -232,18 +232,7 @@ class TraceScreen(VerdictScreen):
 
         self.run_task("trace", trace, self._replace_result, label=tr("tracing"))
 
-    def _check_stage_is_here(self) -> bool:
-        """Return whether the selected stage is in the open cluster. If it is not, show a warning."""
-        cluster = self.stages.current.cluster if self.stages.current is not None else ""
-        if cluster:
-            self.notices.warn(
-                tr("This stage is in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster)
-            )
-        return not cluster
-
     def _trace_again(self) -> None:
-        if not self.check_began_here():
-            return
         request = self.result.plan.request
 
         def trace(session: Cluster, cancel: Cancel) -> TraceResult:
@@ -269,9 +258,9 @@ class TraceScreen(VerdictScreen):
         stage = result.whole.stages[number].stage.name
 
         def compare(session: Cluster, cancel: Cancel) -> list[Line]:
-            is_in_second_cluster = number >= len(result.explained.stages)
-            part = result.parts[1 if is_in_second_cluster else 0]
-            with replay_trace(cluster_of(session, part), part, cancel=cancel) as replay:
+            is_in_second_part = number >= len(result.explained.stages)
+            part = result.parts[1 if is_in_second_part else 0]
+            with replay_trace(session, part, cancel=cancel) as replay:
                 return stage_why_not_lines(replay, stage)
 
         def show(lines: list[Line]) -> None:
@@ -290,12 +279,8 @@ class TraceScreen(VerdictScreen):
         stage = self.stages.current
         if stage is None or not stage.stage.uuid or self.stages.current_step:
             self.notices.warn(tr("No flow matched here."))
-        elif self._check_stage_is_here():
+        else:
             open_traced_flows(self, stage, self.stages.rail.stages)
-
-    def action_object(self) -> None:
-        if self._check_stage_is_here():
-            self.inspector.action_object()
 
     def current_object(self) -> ObjectLookup:
         stage = self.stages.current
@@ -317,8 +302,6 @@ class TraceScreen(VerdictScreen):
         """Return the node of the selected stage; if that is unknown, that of the receiver or the sender."""
         plan = self.result.plan
         stage = self.stages.current
-        if stage is not None and stage.cluster:
-            return ""
         if stage is not None and stage.node:
             return stage.node
         receives = stage is not None and stage.pipeline == "egress"

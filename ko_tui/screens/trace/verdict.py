@@ -59,14 +59,6 @@ class VerdictScreen(BaseScreen):
         if self.is_mounted:
             self.show_verdict()
 
-    def check_began_here(self) -> bool:
-        """Return whether the packet was sent in the open cluster. If it was not, show a warning."""
-        if cluster := self.result.cluster:
-            self.notices.warn(
-                tr("This trace began in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster)
-            )
-        return not cluster
-
     def add_return_path(self, then: Callable[[TraceResult], object]) -> None:
         """Complete the connection in the background. ``then`` gets the result from before."""
         result = self.result
@@ -102,8 +94,6 @@ class VerdictScreen(BaseScreen):
     def with_datapath(self, then: Callable[[DatapathTrace], object]) -> None:
         """Call ``then`` once the result has its trace through the nodes' OpenFlow tables."""
         result = self.result
-        if not self.check_began_here():
-            return
         if result.datapath is not None:
             then(result.datapath)
             return

@@ -23,7 +23,8 @@ from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_words
-from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
+from ko_tui.backend.paths.trace.return_path import trace_return_path
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.history import read_history
 from tests.lab.differential.what_if import Change, Changes
@@ -49,7 +50,7 @@ def works(session: Cluster, copy: OvnCopy, request: TraceRequest) -> bool:
     now = cluster_with_databases(session, copy.databases())
     try:
         result = trace_request(now, request)
-        back = check_return_path(now, result) if result.explained.arrives else None
+        back = trace_return_path(now, result) if result.explained.arrives else None
         return result.whole.arrives and not (back and back.why)
     except KoError:
         return False

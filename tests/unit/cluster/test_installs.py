@@ -38,7 +38,7 @@ def clusters() -> Iterator[Clusters]:
 
 
 def traced(cluster: Cluster, line: str) -> TraceResult:
-    return trace_whole_path(cluster, None, make_plan(cluster, parse_line(line, namespace="shop")))
+    return trace_whole_path(cluster, make_plan(cluster, parse_line(line, namespace="shop")))
 
 
 def test_flags_and_release_are_saved(clusters: Clusters) -> None:

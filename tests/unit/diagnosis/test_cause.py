@@ -79,9 +79,7 @@ def test_the_next_step_after_a_route_is_the_route(session: Cluster) -> None:
 def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Cluster) -> None:
     """ovn-trace may leave open to which."""
     plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns udp 53"))
-    packet = with_first_backend(
-        {"ip4.dst": "?", "udp.dst": "?"}, trace_whole_path(session, session.other, plan).traced
-    )
+    packet = with_first_backend({"ip4.dst": "?", "udp.dst": "?"}, trace_whole_path(session, plan).traced)
     assert packet == {"ip4.dst": "10.16.0.4", "udp.dst": "53"}
 
 

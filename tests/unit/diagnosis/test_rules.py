@@ -154,10 +154,10 @@ def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.Monke
     allowed = prepare_trace(session, parse_line("default/client default/server tcp 80"))
     refused = prepare_trace(session, parse_line("default/server prod/api tcp 80"))
     monkeypatch.setattr(ports, "port_bindings", raising(ForbiddenError("denied")))
-    result = trace_whole_path(session, session.other, allowed)
+    result = trace_whole_path(session, allowed)
     assert (result.works, result.diagnosis.reason_key) == (None, "path_unread")
     assert result.diagnosis.find({"unread"}).facts["name"] == "Port_Binding"
-    assert trace_whole_path(session, session.other, refused).diagnosis.reason_key == "acl"
+    assert trace_whole_path(session, refused).diagnosis.reason_key == "acl"
 
 
 def test_the_note_on_a_gateway_has_its_key() -> None:

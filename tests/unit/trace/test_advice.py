@@ -15,7 +15,8 @@ from ko_tui.backend.paths.diagnosis.next_steps import steps_by_flows
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
+from ko_tui.backend.paths.trace.return_path import trace_return_path
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace import explain_trace
@@ -84,10 +85,10 @@ def test_where_to_look_now(model: Cluster, line: str, words: list[str]) -> None:
 
 def test_nobody_replies_to_all(model: Cluster) -> None:
     group = traced(model, "default/client 224.0.0.5 udp 99")
-    assert group.explained.arrives and check_return_path(model, group) is None
+    assert group.explained.arrives and trace_return_path(model, group) is None
     request = traced(model, "default/client 255.255.255.255 udp 67")
     assert request.explained.headline == "OVN does not answer DHCP requests of this port."
-    assert request.explained.verdict is Verdict.UNKNOWN and check_return_path(model, request) is None
+    assert request.explained.verdict is Verdict.UNKNOWN and trace_return_path(model, request) is None
 
 
 def test_port_security_names_the_annotation_of_the_nic(model: Cluster) -> None:

@@ -9,12 +9,13 @@ from ko_tui.widgets.shortcuts import Shortcut
 from tests.support.texts import translated_texts
 
 KEYS = {shortcut.id: shortcut.keys for shortcut in Shortcut}
+OTHER_CLUSTER = "ko-tui --context CONTEXT trace --microflow"  # a command is written in full
 
 
 @pytest.mark.parametrize("lang", ["en", "zh"])
 def test_no_note_of_a_trace_names_an_option_where_keys_are(lang: str) -> None:
     named = {
-        key: replace_options_with_keys(text, KEYS).replace("ko-tui --", "")  # a command is written in full
+        key: replace_options_with_keys(text, KEYS).replace(OTHER_CLUSTER, "")
         for key, text in translated_texts(lang, "explain").items()
         if key.startswith(("note.", "next.")) and "--" in text
     }

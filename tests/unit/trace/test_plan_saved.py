@@ -58,7 +58,7 @@ def test_a_service_or_node_needs_no_kind(session: Cluster, named: str, meant: st
 def test_an_endpoint_without_a_port_has_the_service_s(session: Cluster, end: str, backend: str) -> None:
     plan = prepare_trace(session, parse_line(f"default/client {end} tcp 80 backend={backend}"))
     assert plan.lb_dst == "10.16.0.12:8080"
-    assert "10.16.0.12:8080" in trace_whole_path(session, session.other, plan).explained.hops[1].note
+    assert "10.16.0.12:8080" in trace_whole_path(session, plan).explained.hops[1].note
 
 
 def test_a_service_of_another_protocol_says_what_it_serves(session: Cluster) -> None:
@@ -79,7 +79,7 @@ def test_a_service_of_another_protocol_says_what_it_serves(session: Cluster) -> 
 def test_broadcast_and_multicast_do_not_go_to_the_router(session: Cluster, address: str, mac: str) -> None:
     plan = prepare_trace(session, parse_line(f"default/client {address} udp 5353"))
     assert plan.packet.eth_dst == mac
-    assert len(trace_whole_path(session, session.other, plan).explained.trace.outputs) > 5
+    assert len(trace_whole_path(session, plan).explained.trace.outputs) > 5
 
 
 def test_the_select_id_reaches_ovn_trace(capsys: pytest.CaptureFixture[str]) -> None:

@@ -48,7 +48,7 @@ def test_a_changed_field_needs_no_request(
     first = prepare_trace(model, parse_line(f"{ends} tcp 1"))
     request = parse_line(f"{ends} {packet}")
     planned = prepare_trace(model, request)
-    traced = trace_whole_path(model, model.other, planned)
+    traced = trace_whole_path(model, planned)
     go_live(model, monkeypatch)
     assert can_adapt(first, request)
     plan = adapt_plan(model, first, request)

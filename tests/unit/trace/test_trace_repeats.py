@@ -13,9 +13,9 @@ from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.return_path import reply_request
+from ko_tui.backend.paths.trace.return_path import reply_request, trace_return_path
 from ko_tui.backend.paths.trace.run import run_trace
-from ko_tui.backend.paths.trace.whole import check_return_path, trace_request, trace_whole_path
+from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.cli.entry import main
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_model import changed_model, model_in_kernel
@@ -94,7 +94,7 @@ def test_an_endpoint_with_affinity_may_reach_itself(model: Cluster) -> None:
     line = "default/web-1 svc/default/sticky tcp 80"
     for backend in ("10.16.0.12:8080", "10.16.0.13:8080"):
         plan = prepare_trace(model, parse_line(line))
-        result = trace_whole_path(model, model.other, replace(plan, lb_dst=backend))
+        result = trace_whole_path(model, replace(plan, lb_dst=backend))
         assert result.explained.verdict is Verdict.DELIVERED, backend
 
 
@@ -107,7 +107,7 @@ def test_the_reply_of_a_ping_is_an_echo_reply(
 ) -> None:
     result = traced(model, f"default/client default/server icmp family={family}")
     assert request_type in result.plan.packet.microflow()
-    back = check_return_path(model, result)
+    back = trace_return_path(model, result)
     assert back is not None and not back.why
     assert reply_type in back.result.plan.packet.microflow()
     assert reply_type in prepare_trace(model, reply_request(model, result)).packet.microflow()
@@ -116,7 +116,7 @@ def test_the_reply_of_a_ping_is_an_echo_reply(
 def test_a_reply_that_waits_for_a_next_hop_is_not_lost(model: Cluster) -> None:
     """The router asks for the MAC address of the sender outside first."""
     result = traced(model, "203.0.113.1 203.0.113.10 tcp 8080")
-    assert result.explained.verdict is Verdict.DELIVERED and check_return_path(model, result) is None
+    assert result.explained.verdict is Verdict.DELIVERED and trace_return_path(model, result) is None
 
 
 def test_the_sender_as_its_own_endpoint_is_named(model: Cluster) -> None:

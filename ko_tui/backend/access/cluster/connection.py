@@ -110,8 +110,6 @@ class Cluster:
         self.explains_stages = True
         # Gets the size of a database log in bytes and the name of its pod, and returns whether to read it.
         self.confirm_large_read: Callable[[int, str], bool] = lambda *_: False
-        # The cluster behind a transit switch (--continue-in).
-        self.other: Cluster | None = None
         # Snapshots that extend the history of this cluster (--history).
         self.earlier_snapshots: Sequence[Cluster] = ()
         # The Unix time of OVN's databases, if they are from the past.
@@ -188,14 +186,14 @@ class Cluster:
         return self.cache.get("namespace", fetch, max_age=NAMESPACE_AGE).value
 
     def close(self) -> None:
-        """End the commands that still run in pods, and close the connections, also those of the other clusters."""
+        """End the commands that still run in pods, and close the connections and the earlier snapshots."""
         self._closed.cancel()
         stop_watches([*self.writes.values()])
         if "pool" in vars(self):
             self.pool.shutdown(wait=False, cancel_futures=True)
         self.source.close()
-        for other in filter(None, (self.other, *self.earlier_snapshots)):
-            other.close()
+        for snapshot in self.earlier_snapshots:
+            snapshot.close()
 
     @contextmanager
     def requiring_login(self) -> Iterator[None]:

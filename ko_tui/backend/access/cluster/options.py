@@ -52,7 +52,6 @@ class SessionOptions(Struct, frozen=True):
     context: str = ""
     central_context: str = ""  # where ovn-central runs, if in another cluster
     central_namespace: str = ""  # of ovn-central; found when empty
-    continue_in: str = ""  # context or file of the cluster behind a transit switch
     namespace: str = ""  # of the pods and Services that are named without one
     kube_ovn_namespace: str = ""  # found by labels when empty
     snapshot: str = ""  # a file or folder: a saved cluster instead of a live one
@@ -142,7 +141,6 @@ def session_options(args: argparse.Namespace) -> SessionOptions:
         context=args.context,
         central_context=args.central_context,
         central_namespace=args.central_namespace,
-        continue_in=getattr(args, "continue_in", ""),  # of trace and the screen
         namespace="" if args.all_namespaces else args.namespace,
         kube_ovn_namespace=kube_ovn_namespace(args),
         snapshot=next(iter(args.snapshot), ""),

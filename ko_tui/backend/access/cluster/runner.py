@@ -49,7 +49,6 @@ class CommandRun(Struct, frozen=True):
     exit_code: int | None = None
     duration_ms: float = 0.0
     error: str = ""
-    context: str = ""  # set if it is not that of the open cluster
 
     @property
     def tool(self) -> str:
@@ -58,10 +57,7 @@ class CommandRun(Struct, frozen=True):
 
     def kubectl(self) -> str:
         """Return the command as a line for a shell."""
-        line = kubectl_line(self.pod, self.argv)
-        if self.context and self.pod.namespace:
-            return line.replace("kubectl", f"kubectl --context {shlex.quote(self.context)}", 1)
-        return line
+        return kubectl_line(self.pod, self.argv)
 
 
 _Outcomes = dict[SmallRead, CommandRun | KoError]

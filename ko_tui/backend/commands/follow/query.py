@@ -146,7 +146,7 @@ def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> 
     except NoDestinationMacError:  # real packets can be captured without knowing it
         plan = make_plan(cluster, replace(request, dst_mac=PLACEHOLDER_MAC))
     try:
-        return trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
+        return trace_whole_path(cluster, plan, cancel=cancel)
     except ClusterError as error:
         return TraceResult.untraced(cluster, plan, error.what)
 

@@ -126,7 +126,7 @@ def _present_problems(cluster: Cluster, plan: TracePlan, last: StateChange) -> l
     if last.works is False or not cluster.has_node_outputs:
         return []
     local = replace(plan, request=replace(plan.request, engine="local"))
-    present = with_return_path(cluster, trace_whole_path(cluster, None, local))
+    present = with_return_path(cluster, trace_whole_path(cluster, local))
     parts = (present, present.return_path.result) if present.return_path else (present,)
     for finding in (part.diagnosis.of_packet for part in parts):
         if is_of_problem(finding) or finding.key == PATH_UNREAD:

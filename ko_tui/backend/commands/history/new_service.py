@@ -27,7 +27,7 @@ def service_creation(cluster: Cluster, service: Endpoint) -> ObjectChange | None
 
 def describe_unwritten(cluster: Cluster, plan: TracePlan) -> str:
     """Return which rows of the Service are missing now, and what to check; "" if none is. Raises ClusterError."""
-    difference = trace_whole_path(cluster, None, plan).diagnosis.find({ServiceRows.key})
+    difference = trace_whole_path(cluster, plan).diagnosis.find({ServiceRows.key})
     if difference is None:
         return ""
     return join(" ", (difference.title, tr("Check that kube-ovn-controller is running.")))

@@ -119,7 +119,7 @@ def trace_on_state(
         past.past_time = time
         use_simulator(past, simulator, south)
         try:
-            result = trace_whole_path(past, None, _past_plan(past, plan.request))
+            result = trace_whole_path(past, _past_plan(past, plan.request))
             uplink = _uplink(result)
             return_path = trace_return_path(past, result) if result.explained.arrives else None
             traces = [*result.parts, *_endpoint_traces(past, plan.request, result.explained.endpoints)]

@@ -39,7 +39,6 @@ from ko_tui.backend.paths.trace.sender_port import (
 from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
 from ko_tui.backend.paths.trace.single_packet import NO_QUORUM
 from ko_tui.backend.paths.trace.whole import (
-    cluster_of,
     trace_whole_path,
     trace_whole_reply,
     with_address_resolution,
@@ -75,7 +74,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
 
         prefetch_connection(cluster, plan)
     try:
-        result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
+        result = trace_whole_path(cluster, plan, cancel=cancel)
     except NoSenderPortError as error:
         if query.prints_raw:
             raise
@@ -124,7 +123,7 @@ def _compare(cluster: Cluster, first: TraceResult, other_packet: str, cancel: Ca
     from ko_tui.ovn.explain.comparison import compare  # only --compare needs it
 
     request = parse_other(other_packet, first.plan.request)
-    second = trace_whole_path(cluster, cluster.other, make_plan(cluster, request), cancel=cancel)
+    second = trace_whole_path(cluster, make_plan(cluster, request), cancel=cancel)
     comparison = compare(first.whole, second.whole)
     return ComparisonReport(
         a=first.plan.request.line(),
@@ -144,11 +143,11 @@ def _with_options(query: TraceOptions, cluster: Cluster, result: TraceResult, ca
         result = trace_whole_reply(cluster, result, views=result.plan.request.views, cancel=cancel)
     if query.objects:
         for part in result.parts:
-            _name_objects(cluster_of(cluster, part), part, cancel)
+            _name_objects(cluster, part, cancel)
     if query.ovs:
         from ko_tui.backend.paths.trace.ofproto import trace_datapath  # loads the parsers of OpenFlow
 
-        result = with_openflow(result, trace_datapath(cluster_of(cluster, result), result, cancel=cancel))
+        result = with_openflow(result, trace_datapath(cluster, result, cancel=cancel))
     if query.needs_ovn_trace and not result.printed:
         why = result.diagnosis.find({NO_QUORUM}) or result.diagnosis.deciding
         raise ClusterError(why.title, tr("--raw prints the trace in its detailed form."))
@@ -193,5 +192,5 @@ def _report(query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: 
 
     path = result.return_path
     lost = (path.result if path is not None and path.why else result).parts[-1]
-    with replay_trace(cluster_of(cluster, lost), lost, cancel=cancel) as replay:
+    with replay_trace(cluster, lost, cancel=cancel) as replay:
         return replace(report, why_not=replay.why_not())

@@ -83,4 +83,4 @@ def _trace_lookup(
     if server != _DNS_SERVICE and not is_address(server):
         return None
     plan = make_plan(cluster, TraceRequest(client.pod_key, server, Protocol.UDP, 53, engine="local"))
-    return complete(trace_whole_path(cluster, None, plan))
+    return complete(trace_whole_path(cluster, plan))

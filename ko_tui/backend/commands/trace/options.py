@@ -117,7 +117,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
         Literal["", "explained", "json", "ovn-trace"], option("output format", group=_OFFLINE)
     ] = ""
 
-    cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace", "--continue-in", "--at")
+    cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace", "--at")
     external_tool: ClassVar[str] = "ovn-trace"
 
     @property
@@ -161,11 +161,6 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
         elif self.ovs:
             raise UsageError(
                 tr("--ovs needs the live Open vSwitch of the nodes."),
-                tr("Specify its source and destination instead."),
-            )
-        elif options.continue_in:
-            raise UsageError(
-                tr("--continue-in does not work with --microflow and --batch."),
                 tr("Specify its source and destination instead."),
             )
 

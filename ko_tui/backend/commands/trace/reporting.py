@@ -105,7 +105,7 @@ def _continuation(continued: Continuation | None) -> ContinuationRecord | UnsetT
     if continued is None:
         return UNSET
     packet = continued.result.plan.packet
-    return ContinuationRecord(continued.result.cluster, packet.datapath, packet.microflow())
+    return ContinuationRecord(packet.datapath, packet.microflow())
 
 
 def _reply(path: ReturnPath | None) -> ReplyRecord | UnsetType:

@@ -45,9 +45,8 @@ class TraceOrigin(Struct, frozen=True):
 
 
 class ContinuationRecord(Struct, frozen=True):
-    """Where the packet entered another cluster, or its own VPC again; ``cluster`` is then ""."""
+    """Where the packet entered its VPC again from a NAT gateway."""
 
-    cluster: str
     datapath: str
     microflow: str
 

@@ -342,7 +342,7 @@ def _is_single_port(effect: Effect, protocol: Protocol) -> bool:
 def _next_steps(cluster: Cluster, request: TraceRequest) -> Sequence[str]:
     """Return the advice of a trace, except the advice to run fix or to add an option of trace."""
     try:
-        result = trace_whole_path(cluster, None, make_plan(cluster, request))
+        result = trace_whole_path(cluster, make_plan(cluster, request))
     except KoError as error:
         return [error.next_step] if error.next_step else []
     steps = result.parts[-1].diagnosis.next_steps

@@ -73,7 +73,7 @@ def prefetch_connection(cluster: Cluster, plan: TracePlan) -> None:
 @background_work()  # sends no ARP request
 def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return a trace with the steps outside of OVN, and with their verdict."""
-    if result.continued or result.cluster or not can_read_path(cluster, result.plan):
+    if result.continued or not can_read_path(cluster, result.plan):
         return result
     if result.works is None and _passes_failing_pinger(result):
         examined = trace_without_pingers(cluster, result.plan)
@@ -133,7 +133,7 @@ def trace_without_pingers(cluster: Cluster, plan: TracePlan) -> TraceResult:
     model.uses_pingers = False
     cancel = current_cancel()
     with using_model(model):
-        result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
+        result = trace_whole_path(cluster, plan, cancel=cancel)
         return with_whole_connection(cluster, with_return_path(cluster, result, cancel=cancel))
 
 

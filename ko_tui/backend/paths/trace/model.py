@@ -147,7 +147,6 @@ class TraceResult(Struct, frozen=True, dict=True):
     printed: str = ""  # the output of ovn-trace in the requested forms
     datapath: DatapathTrace | None = None  # the same packet in the OpenFlow of the nodes, if that was traced
     return_path: ReturnPath | None = None  # the reply, if that was traced
-    cluster: str = ""  # the context or file of the other cluster, if the trace ran there
     connections: Tracker | None = None  # conntrack after the packet, if that was simulated
     steps: tuple[Sequence[SimulatedStep], ...] = ()  # the tables visited, for each simulation
     balanced: Sequence[str] = ()  # the endpoints of the Service, if the traced packet does not show them
@@ -263,37 +262,25 @@ class TraceResult(Struct, frozen=True, dict=True):
         if self.continued is None:
             return first
         second = self.continued.result.explained
-        other_cluster = self.continued.result.cluster
-        changes_cluster = other_cluster != self.cluster
         # The second part begins on the gateway node of the first.
         first_nodes = (
             first.nodes if first.nodes[-1:] == second.nodes[:1] else (*first.nodes, *second.nodes[:1])
         )
-        # Both parts have the port where the packet goes on, and between clusters also the transit switch.
-        shared_hops = 2 if changes_cluster else 1
+        # Both parts have the port where the packet goes on.
         return replace(
             second,
             headline=self.continued.headline,
             why="",
-            cause_object=None if changes_cluster else second.cause_object,
             stages=[*first.stages, *second.stages],
-            hops=[*first.hops, *second.hops[shared_hops:]],
+            hops=[*first.hops, *second.hops[1:]],
             notes=[*first.notes, *second.notes],
-            nodes=(
-                *_with_cluster(first_nodes, self.cluster),
-                *_with_cluster(second.nodes[1:], other_cluster),
-            ),
+            nodes=(*first_nodes, *second.nodes[1:]),
             version=first.version,
         )
 
 
-def _with_cluster(nodes: Sequence[str], cluster: str) -> list[str]:
-    """Return nodes with the name of their cluster before them, unless that is ""."""
-    return [f"{cluster}: {node}" if cluster else node for node in nodes]
-
-
 class Continuation(Struct, frozen=True):
-    """The trace of the same packet in another cluster, or after a NAT gateway has sent it back into its VPC.
+    """The trace of the same packet after a NAT gateway has sent it back into its VPC.
 
     ``headline`` describes the whole path.
     """

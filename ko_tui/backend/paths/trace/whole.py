@@ -1,4 +1,4 @@
-"""Trace a packet to its end: to every endpoint of a Service, past an unknown next hop, and into another cluster."""
+"""Trace a packet to its end: to every endpoint of a Service, and past an unknown next hop."""
 
 from __future__ import annotations
 
@@ -14,13 +14,8 @@ from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.crashed_checks import trace_check, with_crashes
 from ko_tui.backend.paths.trace.endpoint_selection import with_selection_note
-from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.neighbour import with_path_after_reply
-from ko_tui.backend.paths.trace.other_cluster import (
-    continue_trace,
-    trace_reply_between,
-    trace_return_path_between,
-)
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import OutputForm, TraceRequest
 from ko_tui.backend.paths.trace.return_path import (
@@ -39,18 +34,17 @@ from ko_tui.ovn.verdict import Verdict
 
 def trace_request(cluster: Cluster, request: TraceRequest, *, cancel: Cancel | None = None) -> TraceResult:
     """Resolve a request to a packet, and trace its whole path. Raises UsageError and ClusterError."""
-    return trace_whole_path(cluster, cluster.other, prepare_trace(cluster, request, cancel), cancel=cancel)
+    return trace_whole_path(cluster, prepare_trace(cluster, request, cancel), cancel=cancel)
 
 
 def trace_whole_path(
     cluster: Cluster,
-    other: Cluster | None,
     plan: TracePlan,
     *,
     cancel: Cancel | None = None,
     connections: Tracker | None = None,
 ) -> TraceResult:
-    """Trace a plan as far as the packet can be followed. ``other`` is the cluster behind a transit switch.
+    """Trace a plan as far as the packet can be followed.
 
     A reply meets the ``connections`` of its request. Raises ClusterError; a dropped packet is a result.
     """
@@ -59,21 +53,17 @@ def trace_whole_path(
         result = with_endpoints(cluster, result, cancel=cancel)
         result = with_selection_note(cluster, result, cancel=cancel)
         result = with_path_after_reply(cluster, result, cancel=cancel)
-        if other is not None:
-            result = continue_trace(cluster, other, result, cancel=cancel)
     return with_crashes(result, crashes)
 
 
 def trace_whole_reply(
     cluster: Cluster, result: TraceResult, *, views: tuple[OutputForm, ...] = (), cancel: Cancel | None = None
 ) -> TraceResult:
-    """Trace the reply of a delivered packet, from either cluster. Raises UsageError if there is none."""
-    if cluster.other is not None and _changes_cluster(result):
-        return trace_reply_between(cluster, cluster.other, result, views=views, cancel=cancel)
+    """Trace the reply of a delivered packet. Raises UsageError if there is none."""
     plan = make_plan(cluster, replace(reply_request(cluster, result), views=views))
     # Only ovn-trace prints other forms, and it has no conntrack of earlier packets.
     connections = None if views else result.connections
-    reply = trace_whole_path(cluster, cluster.other, plan, cancel=cancel, connections=connections)
+    reply = trace_whole_path(cluster, plan, cancel=cancel, connections=connections)
     why = why_ignored(reply, result) if connections and reply.works else ""
     if not why:
         return reply
@@ -85,20 +75,11 @@ def trace_whole_reply(
     )
 
 
-def check_return_path(
-    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None
-) -> ReturnPath | None:
-    """Return whether the reply of a packet reaches its sender, from either cluster; None if it cannot be traced."""
-    if cluster.other is not None and _changes_cluster(result):
-        return trace_return_path_between(cluster, cluster.other, result, cancel=cancel)
-    return trace_return_path(cluster, result, cancel=cancel)
-
-
 @trace_check
 def with_return_path(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
-    """Return a trace with :func:`check_return_path`. If that fails or is in doubt, the verdict is unknown."""
+    """Return a trace with :func:`trace_return_path`. If that fails or is in doubt, the verdict is unknown."""
     try:
-        path = check_return_path(cluster, result, cancel=cancel)
+        path = trace_return_path(cluster, result, cancel=cancel)
     except (ExecCancelledError, RequestCancelledError):
         raise
     except KoError as error:
@@ -119,12 +100,3 @@ def with_address_resolution(cluster: Cluster, result: TraceResult) -> TraceResul
             diagnosis = Diagnosis((loss,), next_steps=(NextStep(loss.key, loss.next_step),))
             return replace(result, packet_diagnosis=diagnosis, return_path=None, choices=())
     return result
-
-
-def cluster_of(cluster: Cluster, part: TraceResult) -> Cluster:
-    """Return the cluster where a part of a trace ran: the open one, or that behind its transit switch."""
-    return cluster.other if part.cluster and cluster.other is not None else cluster
-
-
-def _changes_cluster(result: TraceResult) -> bool:
-    return any(part.cluster for part in result.parts)

@@ -12,7 +12,8 @@ from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import check_return_path, trace_request, trace_whole_path
+from ko_tui.backend.paths.trace.return_path import trace_return_path
+from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows, row_differences
 from tests.support.recordings import FOLDER, read_records
@@ -212,7 +213,7 @@ def test_objects_that_the_controller_has_not_applied() -> None:
     assert not trace_notes(cluster, "default/client central/batch tcp 23")
     assert trace_notes(cluster, "default/client svc/shop/web tcp 81") == ["shop/web"]
     left_to_a_node = prepare_trace(cluster.session, parse_line("default/client svc/shop/web tcp 81"))
-    assert trace_whole_path(cluster.session, cluster.session.other, left_to_a_node).works is None
+    assert trace_whole_path(cluster.session, left_to_a_node).works is None
 
 
 def test_the_rows_of_a_missing_subnet_are_not_to_be_removed_while_they_have_ports() -> None:
@@ -260,7 +261,7 @@ def test_a_lost_reply_names_the_missing_row() -> None:
     lost = [("Logical_Flow", row["_uuid"], None) for row in flows if row["priority"] == 31000]
     uncached(session)._databases["sb"] = south.changed(lost)
     without(POLICY, '"ip4.dst == 10.18.0.0/24"')(cluster)
-    path = check_return_path(session, trace_request(session, parse_line("central/batch default/client icmp")))
+    path = trace_return_path(session, trace_request(session, parse_line("central/batch default/client icmp")))
     assert path is not None
     difference = path.result.diagnosis.network_difference
     assert difference is not None and (difference.object, difference.title) == ("central-net", path.why)
