@@ -42,7 +42,7 @@ class Settings(SimpleNamespace):
     start: Annotated[
         str,
         "The screen that opens at startup.",
-        "status pods trace pipeline reach map drops openflow console capture operations",
+        "status pods trace pipeline reach map drops openflow console capture",
     ] = "pods"
     clipboard: Annotated[
         str,

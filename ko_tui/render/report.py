@@ -70,12 +70,11 @@ def render_tuning(result: ReportResult | str, query: Tuning, page: Page) -> Sequ
 
 
 def report_lines(
-    checks: Sequence[Finding], width: int, *, show_passed: bool, keys: bool = False, in_order: bool = False
+    checks: Sequence[Finding], width: int, *, show_passed: bool, in_order: bool = False
 ) -> list[Line]:
     """Return the checks, the most serious first unless ``in_order`` is set.
 
-    Without ``show_passed``, the last line counts the checks that are OK and names the option that lists them. With
-    ``keys``, for a screen, it is the first line and names the key.
+    Without ``show_passed``, the last line counts the checks that are OK and names the option that lists them.
     """
     shown = [
         check
@@ -93,16 +92,9 @@ def report_lines(
         for location in _locations(check, objects, summarize=not show_passed):
             lines += _check_lines(check, width, location)
     if hidden := len(checks) - len(shown):
-        lines.insert(0 if keys else len(lines), _hidden_line(hidden, keys=keys))
-    return lines
-
-
-def _hidden_line(hidden: int, *, keys: bool) -> Line:
-    if keys:
-        text = tr("{hidden} more passed (z: show them)", hidden=hidden)
-    else:
         text = tr("{hidden} more passed (--all lists them)", hidden=hidden)
-    return [(f" {glyphs().ok} {text}", "good")]
+        lines.append([(f" {glyphs().ok} {text}", "good")])
+    return lines
 
 
 def _objects_by_result(checks: Iterable[Finding]) -> dict[Finding, list[str]]:

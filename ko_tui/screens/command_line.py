@@ -9,7 +9,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Line, plain
-from ko_tui.screens.command_routes import INLINE_COMMANDS, find_route
+from ko_tui.screens.command_routes import INLINE_COMMANDS, SHELL_COMMANDS, find_route
 from ko_tui.screens.command_words import SCREEN_FLAGS, GivenWords, read_words, split_words, trace_line
 from ko_tui.screens.demo_guide import GuidedScreen, note_results
 from ko_tui.screens.inline_query import run_inline
@@ -57,6 +57,8 @@ def run_command(screen: CommandHost, node: DOMNode, command: Command, name: str,
         screen.app.run_worker(screen.ko.key_order.holding(action), exit_on_error=False)
     elif name in INLINE_COMMANDS:
         _show_inline(screen, name, f"{name} {words}")
+    elif name in SHELL_COMMANDS:  # log is also short for :logs
+        _show_shell_line(screen, f"ko-tui {name} {words}")
     else:
         raise UsageError(tr(":{command} takes no arguments: {words}", command=name, words=words))
 
@@ -73,10 +75,21 @@ def run_word(screen: CommandHost, name: str, text: str) -> None:
     elif name in INLINE_COMMANDS and (not other_view or text != name):
         screen.ko.command_history.add(text)
         _show_inline(screen, name, text)
+    elif name in SHELL_COMMANDS:
+        _show_shell_line(screen, f"ko-tui {text}")
     elif other_view:
         screen.notices.show(tr(":{name} works on this view: {place}", name=name, place=other_view), "bad")
     else:
         screen.notices.show(tr("Unknown command: {name}. Press ? for help.", name=name), "bad")
+
+
+def _show_shell_line(screen: CommandHost, line: str) -> None:
+    """Show a line for a shell with the options of the open cluster, which may not be the current context."""
+    if screen.session is None:
+        screen.notices.warn(tr("This command runs only in a shell."))
+        return
+    command = screen.session.options.add_cluster_flags(line)
+    screen.notices.warn(tr("This command runs only in a shell: {command}", command=command))
 
 
 def _show_inline(screen: CommandHost, name: str, text: str) -> None:

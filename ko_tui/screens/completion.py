@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 MAX_NAMES = 200
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp request", "nd")
-_FILE_FOLLOWS = regex(r"snapshot save|[ns]b (?:backup|restore)|(?:capture|tcpdump) (?:.* )?-w")
+_FILE_FOLLOWS = regex(r"(?:capture|tcpdump) (?:.* )?-w")
 _UNESCAPED_SPACE = regex(r"(?<!\\) ")
 _SHELL_SPECIAL = regex(r"""[ '"\\]""")
 _LEAD_IN = regex(r".*(?:: |：)")  # "Go to Pods: " would repeat the name beside it

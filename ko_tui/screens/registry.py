@@ -28,7 +28,6 @@ _MODE_SCREENS = {
     "openflow": "flows.nodes:OpenFlowScreen",
     "console": "console.screen:ConsoleScreen",
     "capture": "capture.screen:CaptureScreen",
-    "operations": "operations.screen:OperationsScreen",
     "netpol": "inventory.policies:PoliciesScreen",
     "sg": "inventory.policies:GroupsScreen",
 }

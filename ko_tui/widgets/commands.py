@@ -189,7 +189,6 @@ SCREEN_MODES: tuple[ScreenMode, ...] = (
         "[ENDPOINT [FILTER]]",
         "endpoint",
     ),
-    ScreenMode("operations", "", N_("Operations"), N_("checks and repairs"), ("operations", "ops"), "[NAME]"),
     ScreenMode(
         "netpol",
         "",

@@ -160,7 +160,7 @@ def test_a_perf_that_is_told_to_stop_removes_what_it_made(lab: RunningLab, numbe
 
 @pytest.mark.e2e
 @pytest.mark.skipif(bool(why_unavailable()) and os.environ.get("CI") != "true", reason=why_unavailable())
-def test_the_screen_tells_of_a_killed_run_and_removes_its_own_when_the_terminal_is_closed(
+def test_the_screen_tells_of_a_killed_run_and_perf_cleans_up_when_the_terminal_is_closed(
     lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))  # as the terminal has it
@@ -170,12 +170,8 @@ def test_the_screen_tells_of_a_killed_run_and_removes_its_own_when_the_terminal_
     argv = [*PROGRAM, "--kubeconfig", str(lab.kubeconfig), "--context", "admin", "--allow-write"]
     with Terminal(argv, tmp_path, width=120, height=40) as terminal:
         terminal.wait("Leftover objects", "2026-01-02T03:04:05Z", "10.16.0.10")
-        terminal.type(":operations perf")
-        terminal.wait(":operations perf")
-        terminal.keys("Enter")
-        terminal.wait("image:")
-        terminal.keys("Enter")
-        terminal.wait("Creates 4 pods and 1 Service", "Type perf to confirm")
+    with Terminal([*argv, "perf"], tmp_path, width=120, height=40) as terminal:
+        terminal.wait("Creates 4 pods and 1 Service", "Type perf to continue")
         assert ours(lab) == []
         terminal.type("perf")
         terminal.keys("Enter")

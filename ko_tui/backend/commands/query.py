@@ -213,7 +213,7 @@ class Frontend:
 
 @contextmanager
 def counting_checks(frontend: Frontend) -> Iterator[Callable[[list[Finding]], None]]:
-    """Provide a callback that previews findings, and counts them in the line of progress, from any thread."""
+    """Provide a callback that counts findings in the line of progress, from any thread."""
     places: set[str] = set()
     failed: list[Finding] = []
     lock = threading.Lock()
@@ -225,7 +225,6 @@ def counting_checks(frontend: Frontend) -> Iterator[Callable[[list[Finding]], No
                 places.update(finding.object for finding in findings if finding.object)
                 failed.extend(finding for finding in findings if finding.severity not in PASSED)
                 counter.update(counter.done + len(findings), places=len(places), failed=len(failed))
-            frontend.preview(findings)
 
         yield add
 

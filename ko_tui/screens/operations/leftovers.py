@@ -19,7 +19,7 @@ def notify_of_leftovers(app: App[int]) -> None:
     for restore in unfinished_restores():
         text = tr(
             "The restore of {context}, started {time}, was interrupted at {following!r}. To resume or "
-            "undo it: operations restore nb and restore undo (need --allow-write). Details: Status.",
+            "undo it: ko-tui --context {context} --allow-write nb restore --resume, or --abort. Details: Status.",
             context=restore.context,
             time=restore.events[0].time,
             following=restore.following,
@@ -28,7 +28,7 @@ def notify_of_leftovers(app: App[int]) -> None:
     for journal in read_journals()[0]:
         text = tr(
             "{operation} (started {started}) was killed and left {count} objects in {context}, "
-            "namespace {namespace}. To remove them: operation cleanup (needs --allow-write).",
+            "namespace {namespace}. To remove them: ko-tui --context {context} --allow-write cleanup",
             operation=journal.operation,
             started=journal.started,
             count=len(journal.objects),

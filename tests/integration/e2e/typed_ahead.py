@@ -36,10 +36,10 @@ JOURNEYS = (
         (":openflow\r", "kube-ovn-worker2"),
     ),
     (("\r", "phy_to_log"), ("\x1b", "kube-ovn-worker2"), ("q", "Quit ko-tui?"), ("\x1b", "kube-ovn-worker2")),
-    ((":pods /coredns\r", "of 49"), ("W", "reach"), ("\x1b", "of 49"), (":ops\r", "Operations")),
+    ((":pods /coredns\r", "of 49"), ("W", "reach"), ("\x1b", "of 49"), (":netpol\r", "np1")),
     (
         ("\x10", "Search for commands"),
-        ("\x1b", "Operations"),
+        ("\x1b", "np1"),
         (":reach\r", "Services"),
         ("\x1b7", " counters by node"),
     ),

@@ -100,12 +100,7 @@ async def test_the_command_line_completes_names_arguments_and_remembers(running:
         ("nbctl --columns=name find Logical_Switch 'name=\"a b\"'", "console"),
         ("kubectl ko vsctl n show", "console vsctl n show"),
         ("nb status", "status"),
-        ("sb kick ab12", "operations kick sb ab12"),
-        ("nb restore /tmp/a b.db", "operations restore nb /tmp/a b.db"),
-        ("diagnose all", "operations diagnose"),
-        ("diagnose node n", "operations diagnose node n"),
-        ("log all", "operations logs"),
-        ("tuning check", "operations tuning"),
+        ("sb kick ab12", ""),
         ("nonsense", ""),
     ],
 )
@@ -123,7 +118,7 @@ async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Ru
         await driven.command("nbctl --columns=name list Logical_Router")
         await driven.sees("Console › nbctl --columns=name", "ovn-cluster")
         await driven.command("kubectl ko nb kick ab12")
-        await driven.sees("kick nb changes the cluster, but ko-tui is read-only")
+        await driven.sees("runs only in a shell")
 
 
 async def test_what_was_commanded_is_remembered_in_the_next_run(running: Running) -> None:

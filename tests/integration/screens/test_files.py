@@ -32,19 +32,13 @@ async def test_tab_completes_file_names(
         (tmp_path / "dir" / name).touch()
     async with running((80, 24), open_session=open_model) as driven:
         complete = completer(driven.app.screen)
-        for command in ("explain", "save", "snapshot save", "nb restore", "tcpdump a -w"):
+        for command in ("explain", "save", "tcpdump a -w"):
             assert complete(f"{command} ~/dir/") == [(f"{command} ~/dir/a b.yaml", "file")]
         assert not complete("explain ~no-such-user/")
         await driven.press("colon")
         await driven.type("what-if --delete d")
         await driven.press("tab", "tab")
         assert driven.app.screen.prompt.field.value == r"what-if --delete dir/a\ b.yaml"
-        await driven.press("escape")
-
-        driven.app.screen.run_line("snapshot")
-        await driven.sees("cluster.kosnap")
-        await driven.press("ctrl+u", "d", "tab", "tab")
-        assert driven.app.screen.prompt.field.value == "dir/a b.yaml"
         await driven.press("escape")
 
         driven.app.screen.run_line("capture")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.queries import QUERIES
-from ko_tui.screens.command_routes import INLINE_COMMANDS, find_route
+from ko_tui.screens.command_routes import INLINE_COMMANDS, SHELL_COMMANDS, find_route
 from ko_tui.widgets.commands import EVERYWHERE, by_colon
 from tests.integration.screens.conftest import Running
 from tests.support.saved import open_model
@@ -11,7 +11,7 @@ from tests.support.saved import open_model
 
 def test_every_word_of_the_command_line_can_be_typed() -> None:
     known = {word for word in QUERIES if by_colon(word, EVERYWHERE) or find_route(word)}
-    assert set(QUERIES) - known - {*INLINE_COMMANDS} == {"mcp"}
+    assert set(QUERIES) - known - {*INLINE_COMMANDS, *SHELL_COMMANDS} == {"mcp"}
 
 
 async def test_their_lines_are_shown(running: Running) -> None:

@@ -28,7 +28,7 @@ async def visit(driven: Driven, place: ScreenMode) -> BaseScreen:
     await driven.go(place)
     await driven.until(lambda: driven.app.screen.is_mounted)
     screen: Any = driven.app.screen
-    if place.mode not in ("console", "operations", "what-if"):
+    if place.mode not in ("console", "what-if"):
         await driven.until(lambda: screen.taken_at, f"the first answer in {place.mode}")
     return screen  # type: ignore[no-any-return]
 
@@ -50,7 +50,7 @@ async def every_place(pictures: Pictures) -> None:
 
 
 async def deeper(pictures: Pictures) -> None:
-    """What is behind the places: a trace and why it was dropped, tables and flows, help, palette, a refusal."""
+    """What is behind the places: a trace and why it was dropped, tables and flows, help, palette."""
     driven = pictures.driven
     for mode in ONCE:
         await visit(driven, BY_MODE[mode])
@@ -71,11 +71,6 @@ async def deeper(pictures: Pictures) -> None:
     await pictures.take("pipeline-flows", "ls_in_lb", "priority ")
     await driven.press("question_mark")
     await pictures.take("help", "help", " lines ")
-    await driven.go(BY_MODE["operations"])
-    await driven.sees("WHAT IT DOES")  # else the window stands before an empty place
-    driven.app.screen.run_line("operations reload")
-    await driven.sees("but ko-tui is read-only")
-    await pictures.take("refusal", "--allow-write")
 
 
 @pytest.mark.parametrize("size", SIZES, ids=lambda s: f"{s[0]}x{s[1]}")

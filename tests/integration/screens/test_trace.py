@@ -24,7 +24,6 @@ from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.recent import recent_traces
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import TIMING, Driven, Running, open_demo
 from tests.integration.screens.recorded import CLIENT, Recorded, open_recorded
@@ -577,14 +576,13 @@ async def test_the_demo_guide_follows_the_faults_in_any_order(running: Running) 
 
 
 @pytest.mark.slow
-async def test_the_first_pod_and_the_first_operation_have_results_in_the_demo(running: Running) -> None:
+async def test_the_first_pod_and_diagnose_have_results_in_the_demo(running: Running) -> None:
     async with running((100, 80), open_session=open_demo) as driven:
         await driven.press("d")
         await driven.sees("Policies", "Interface on the node")
         await driven.until(lambda: "loading" not in driven.text(), "all parts")
         assert "Not in this snapshot" not in driven.text()
-        await driven.go(BY_MODE["operations"])
-        await driven.press("enter")
+        await driven.command("diagnose")
         await driven.sees("2 warning", "vpc2/tenant-b", "not bound", "web-0 cannot reach DNS")
         assert "UNKNOWN" not in driven.text() and "Partial" not in driven.text()
 

@@ -31,7 +31,6 @@ QUIET = (
     "openflow",
     "console",
     "capture",
-    "operations",
 )
 Opener = Callable[..., Any]
 

@@ -101,7 +101,6 @@ def test_what_a_saved_cluster_cannot_answer(words: str, capsys: pytest.CaptureFi
 
 @pytest.mark.parametrize("words", ["env-check", "tuning check"])
 def test_nodes_of_a_saved_cluster_are_not_checked(words: str, capsys: pytest.CaptureFixture[str]) -> None:
-    """As on the Operations screen."""
     assert ended("--demo", *words.split()) == 3  # nothing was checked
     said = capsys.readouterr().out
     assert "1 skipped" in said and "need a live cluster" in said

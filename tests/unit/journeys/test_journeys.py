@@ -56,7 +56,6 @@ JOURNEYS = {
     "node-flows": Journey((":openflow kube-ovn-worker",), "NodeFlowsScreen"),
     "console": Journey((":nbctl show",), "ConsoleScreen"),
     "capture": Journey((":capture",), "CaptureScreen"),
-    "operations": Journey((":operations",), "OperationsScreen"),
     "netpol": Journey((":netpol",), "PoliciesScreen"),
     "sg": Journey((":sg",), "GroupsScreen"),
     "help": Journey(("question_mark",), "TextScreen"),

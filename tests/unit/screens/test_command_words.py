@@ -8,7 +8,6 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.command_parser import CommandParser
 from ko_tui.errors import UsageError
 from ko_tui.queries import QUERIES
-from ko_tui.screens.command_routes import find_route
 from ko_tui.screens.command_words import read_words, screen_options, split_words, trace_line
 from ko_tui.screens.inventory.pod_filter import parse_pod_filter, row_pattern
 from ko_tui.util.filters import read_filter
@@ -84,7 +83,3 @@ def test_problems_is_no_text_filter() -> None:
 
 def test_quotes_keep_a_word_together() -> None:
     assert split_words("when a b --since '2026-12-22 14:00'")[-1] == "2026-12-22 14:00"
-
-
-def test_snapshot_save_names_its_file() -> None:
-    assert find_route("snapshot save a.kosnap") == ("operations", "snapshot a.kosnap")

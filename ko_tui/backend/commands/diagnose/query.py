@@ -28,7 +28,6 @@ class Diagnose(Query[ReportResult], frozen=True):
     target: Annotated[str, argument("a node, a subnet, or tcp-IP-PORT,udp-IP-PORT")] = ""
     no_probes: Annotated[bool, option("send no packets")] = False
     all: Annotated[bool, option("also list passed checks")] = False
-    read_only: bool = False  # neither create nor remove objects, even with --allow-write
 
     def validate(self, options: SessionOptions) -> None:
         if self.scope != "all" and not self.target:
@@ -40,9 +39,8 @@ class Diagnose(Query[ReportResult], frozen=True):
             validate_targets(self.target)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
-        if not self.read_only:
-            offer_cleanup(cluster, frontend)
-        may_create = cluster.options.mode == "allow-write" and cluster.live and not self.read_only
+        offer_cleanup(cluster, frontend)
+        may_create = cluster.options.mode == "allow-write" and cluster.live
         if may_create and not self.no_probes and self.scope != "IPPorts":
             return report_result(self._run_with_objects(cluster, cancel, frontend))
         with frontend.interruptible(tr("stopping; results so far:")), counting_checks(frontend) as on_checks:
@@ -59,7 +57,10 @@ class Diagnose(Query[ReportResult], frozen=True):
     def _run_with_objects(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> Report:
         plan = plan_probe(cluster, self.scope, self.target)
         frontend.confirm(plan.effect, target=plan.target)
-        with frontend.interruptible(tr("stopping; removing the created objects")):
+        with (
+            frontend.interruptible(tr("stopping; removing the created objects")),
+            counting_checks(frontend) as on_checks,
+        ):
             return diagnose_with_probes(
-                cluster, plan, on_checks=frontend.preview, on_text=frontend.note, cancel=cancel
+                cluster, plan, on_checks=on_checks, on_text=frontend.note, cancel=cancel
             )

@@ -18,7 +18,7 @@ from ko_tui.backend.commands.operations.kernel_modules import module_plan, remov
 from ko_tui.backend.commands.operations.node_checks import check_all_nodes
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Write, argument, option
 from ko_tui.backend.commands.report_result import ReportResult, report_result
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, quiet, unread
+from ko_tui.backend.model.finding import Finding, Report, Severity, quiet, unread
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.state.routes import Link, parse_links
 from ko_tui.backend.model.state.switch_ports import encap_settings
@@ -70,7 +70,7 @@ class Tuning(Query[ReportResult], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
         if self.action == "check":
-            return report_result(tuning_check(cluster, on_checks=frontend.preview, cancel=cancel))
+            return report_result(tuning_check(cluster, cancel=cancel))
         commands = module_plan(cluster, self.action, self.system, self.arguments)
         if self.action.startswith("remove"):
             return self._remove(cluster, commands, frontend)
@@ -92,11 +92,9 @@ class Tuning(Query[ReportResult], frozen=True):
         return report_result(Report(self.action, failures or [removed]))
 
 
-def tuning_check(cluster: Cluster, *, on_checks: OnFindings = quiet, cancel: Cancel | None = None) -> Report:
-    """Check the performance settings of every node. ``on_checks`` gets the checks of each node as they finish."""
-    return check_all_nodes(
-        cluster, tr("Performance settings of the nodes"), check_settings, on_checks, cancel
-    )
+def tuning_check(cluster: Cluster, *, cancel: Cancel | None = None) -> Report:
+    """Check the performance settings of every node."""
+    return check_all_nodes(cluster, tr("Performance settings of the nodes"), check_settings, quiet, cancel)
 
 
 def check_settings(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:

@@ -188,17 +188,6 @@ def describe_unreached(members: Sequence[RaftMember]) -> str:
     return tr("{missing} of {count} members did not respond", missing=missing, count=len(members))
 
 
-def describe_servers(cluster: Cluster, database: DatabaseName) -> list[tuple[str, str]]:
-    """Return the short ID and a description of every server, those that do not respond first."""
-    rows = []
-    for nick, address, member in _listed_servers(probe_members(cluster, database)):
-        role = (
-            f"{member.status.role or member.status.kind} {member.pod}" if member else tr("does not respond")
-        )
-        rows.append((member is not None, nick, f"{role}  {address}"))
-    return [(nick, description) for _, nick, description in sorted(rows)]
-
-
 def missing_servers(members: Sequence[RaftMember]) -> dict[str, str]:
     """Return the addresses, by short ID, of servers that are listed and do not respond. Their pods may be gone."""
     return {nick: address for nick, address, member in _listed_servers(members) if member is None}

@@ -199,12 +199,6 @@ def result_text(journal: RestoreJournal) -> str:
     return "\n".join(lines)
 
 
-def is_in_progress(cluster: Cluster) -> bool:
-    """Return whether a restore of this cluster was begun here and has not ended."""
-    journal = load(journal_path(cluster.info))
-    return journal is not None and not journal.ended
-
-
 def _read_given(file: Path) -> tuple[bytes, MemberFile]:
     try:
         content = file.read_bytes()
