@@ -26,7 +26,6 @@ nav:
       - how-to/packet-loss.md
       - how-to/history.md
       - how-to/change.md
-      - network-tests.md
       - how-to/explain.md
       - how-to/snapshots.md
       - how-to/monitor.md

@@ -50,9 +50,6 @@ class Settings(SimpleNamespace):
         "auto osc52 file",
     ] = "auto"
     status_seconds: Annotated[int, "Refresh interval of the status screen, in seconds (at least 5)."] = 10
-    network_tests: Annotated[
-        str, "File of connectivity tests that the status screen checks; ko-tui test --write FILE makes one."
-    ] = ""
     drops_seconds: Annotated[int, "Refresh interval of the drops screen, in seconds (at least 2)."] = 5
     pod_columns: Annotated[
         str,

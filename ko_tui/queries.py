@@ -275,17 +275,6 @@ QUERIES: dict[str, CommandEntry] = {
             ),
         ),
     ),
-    "test": CommandEntry(
-        Group.CHANGE,
-        N_("run a file of connectivity tests"),
-        query="ko_tui.backend.commands.reach.check_query:Check",
-        renderer="ko_tui.render.connectivity:render_check",
-        examples={
-            "--write network.toml": N_("Generate tests from the current state"),
-            "network.toml --junit report.xml": N_("Run them, and write a report for CI"),
-        },
-        tools=(ToolSpec("Do these connectivity tests pass? Next: trace.", parameters={"tests": "file"}),),
-    ),
     "nb": CommandEntry(
         Group.KUBECTL_KO,
         N_("NB database: status, kick, backup, dbstatus, restore"),

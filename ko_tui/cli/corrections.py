@@ -32,7 +32,6 @@ _SYNONYMS = {
     "changes": ("events", "event", "ev", "history"),
     "map": ("topology", "eip", "eips", "fip", "fips", "snat", "dnat", "nat"),
     "what-if": ("apply", "diff", "dry-run"),
-    "test": ("check",),
     "tcpdump": ("capture",),
     "preflight": ("auth", "can-i"),
 }

@@ -7,7 +7,6 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from ko_tui.i18n import N_, english, join, plural, tr
-from ko_tui.render.connectivity import connectivity_lines, unreadable_text
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.render.port_ranges import ports_text
 from ko_tui.util.escaping import visible
@@ -15,6 +14,7 @@ from ko_tui.util.escaping import visible
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.commands.what_if.what_if_query import WhatIf, WhatIfResult
+    from ko_tui.backend.model.finding import Finding
     from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison
     from ko_tui.backend.paths.reach.port_ranges import PortRange
     from ko_tui.render.page import Page
@@ -64,9 +64,6 @@ _Group = tuple[set["Endpoint"], list[_Entry]]
 def render_what_if(result: WhatIfResult, query: WhatIf, page: Page) -> Iterator[Line]:
     """Render the result of ``what-if``."""
     yield from comparison_lines(result.comparison, everyone=query.all)
-    if result.tests:
-        yield BLANK
-        yield from connectivity_lines(result.tests, show_passed=query.all)
 
 
 def comparison_lines(
@@ -311,3 +308,8 @@ def traffic_text(ranges: Sequence[PortRange], source: Endpoint, destination: End
     if len(set(texts.values())) == 1 and texts.keys() == shared_families:
         return next(iter(texts.values()))
     return join("; ", [join(": ", (f"IPv{family}", text)) for family, text in texts.items()])
+
+
+def unreadable_text(finding: Finding) -> str:
+    """Return a sentence for a kind of object that could not be listed, or for another limit of a result."""
+    return join(" ", filter(None, (finding.title, finding.next_step)))

@@ -10,7 +10,6 @@ from ko_tui.screens.command_prompt import open_command_prompt
 from ko_tui.screens.content import ContentScreen
 from ko_tui.screens.help import help_lines
 from ko_tui.screens.navigator import Navigator
-from ko_tui.screens.registry import make_screen
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -30,17 +29,6 @@ class AppCommands:
 
     def action_help(self) -> None:
         self._screen.show_text("help", lines=help_lines(self._screen))
-
-    def action_test(self) -> None:
-        if self._screen.ko.settings.network_tests:
-            self._screen.app.push_screen(make_screen("network tests"))
-        else:
-            open_command_prompt(self._screen, "test ")
-
-    def take_test(self, file_name: str) -> None:
-        """Run a file of connectivity tests. From now on Status runs it too."""
-        self._screen.ko.settings.network_tests = file_name
-        self._screen.app.push_screen(make_screen("network tests"))
 
     def action_pick_namespace(self) -> None:
         open_command_prompt(self._screen, "ns ")

@@ -38,7 +38,6 @@ _SCREENS = _MODE_SCREENS | {
     "pod groups": "inventory.pod_groups:PodGroupsScreen",
     "open ports": "reach.open_ports:OpenPortsScreen",
     "reached": "reach.sources:ReachScreen",
-    "network tests": "reach.network_tests:NetworkTestsScreen",
     "flows": "flows.logical:FlowsScreen",
     "node flows": "flows.openflow:NodeFlowsScreen",
     "datapath": "trace.datapath:DatapathScreen",

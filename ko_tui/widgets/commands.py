@@ -241,14 +241,6 @@ EVERYWHERE: tuple[Command, ...] = (
     Command("app.exact", None, N_("Show the shell commands behind this view"), colon=("shell",)),
     Command("app.raw", Shortcut.RAW, N_("Show raw output")),
     Command(
-        "app.test",
-        None,
-        N_("Run the connectivity tests in a file"),
-        colon=("test",),
-        usage="[FILE]",
-        complete="file",
-    ),
-    Command(
         "app.explain",
         None,
         N_("Explain a term of OVN, a file or pasted text"),

@@ -39,11 +39,6 @@ JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     "Which pods have problems?": ("pods", {}, "a static route sends its traffic"),
     "Which gateway is active?": ("map", {}, "active on kube-ovn-worker2"),
     "What is dropped?": ("drops", {}, "port_security"),
-    "Does my test hold?": (
-        "test",
-        {"tests": "[[test]]\nto = 'prod/api-6b9f7 tcp 80'\nallow = ['default/server']"},
-        '"passed": false',
-    ),
     "What does this log line mean?": (
         "explain",
         {"text": f"{LOG}\n$ ip route\n{ROUTE}"},

@@ -31,7 +31,6 @@ COMMANDS = (
     "reach svc/default/web tcp 80",
     "reach default/web-0 icmp",
     "reach --to ~default/web$",
-    "test {folder}/network.toml",
     "drops",
     "map",
     "pods",
@@ -100,7 +99,6 @@ def test_nothing_is_claimed_of_a_namespace_without_kube_ovn(
 
 def verdicts(lab: ApiOnlyLab, line: CommandLine, folder: Path, commands: Iterable[str]) -> Iterator[str]:
     """Run the commands, and yield the output of those that give a verdict or do not end with status 3."""
-    (folder / "network.toml").write_text("[[test]]\nto = 'default/server icmp'\nallow = 'default/client'\n")
     for command in commands:
         done = line(lab, *command.format(folder=folder).split())
         claim = CLAIMS.search(done.out + done.err)

@@ -97,8 +97,6 @@ def test_commands_agree_with_real_packets(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path, fault: Any, words: tuple[str, ...], key: str
 ) -> None:
     lab = running_lab.cluster
-    tests = tmp_path / "network.toml"
-    tests.write_text(f"[[test]]\nto = '{' '.join(words)}'\nallow = '{POD}'\n")
     saved = str(tmp_path / "cluster.kosnap")
     commands = (
         ("status",),
@@ -106,7 +104,6 @@ def test_commands_agree_with_real_packets(
         ("why", POD),
         ("trace", POD, *words),
         ("reach", *words, "--from", POD),
-        ("test", str(tests)),
         ("when", POD, *words),
     )
     with fault(lab):
@@ -115,7 +112,7 @@ def test_commands_agree_with_real_packets(
         line(running_lab, "snapshot", "save", saved)
     for name, answer in answers.items():
         assert answer.status != 0, name
-        assert f'"{key}"' in answer.out or name == "test", name  # its JSON has no keys of reasons
+        assert f'"{key}"' in answer.out, name
     trace = TraceQuery((POD, *words)).run(open_session(SessionOptions(snapshot=saved)))
     assert not trace.ok
     assert key in [finding.key for finding in trace.findings]

@@ -27,14 +27,11 @@ TO = ("default/web-1", "tcp", "8080")
 DROP = ("acl-add", "ovn-default", "to-lport", "3000", "ip4.dst == 10.16.0.13 && tcp", "drop")
 
 
-def statuses(lab: RunningLab, line: CommandLine, folder: Path) -> dict[str, int]:
-    tests = folder / "network.toml"
-    tests.write_text(f"[[test]]\nto = '{' '.join(TO)}'\nallow = '{POD}'\n")
+def statuses(lab: RunningLab, line: CommandLine) -> dict[str, int]:
     commands = (
         ("trace", POD, *TO),
         ("why", POD, *TO),
         ("reach", *TO, "--from", POD),
-        ("test", str(tests)),
         ("when", POD, *TO),
     )
     return {command[0]: line(lab, *command).status for command in commands}
@@ -46,7 +43,7 @@ def test_paused_northd_makes_every_answer_unknown(line: CommandLine, tmp_path: P
             lab.cluster.pause_northd(index)
         until(lambda: line(lab, "trace", POD, *TO).status == 3, "the labels to follow")
         assert json.loads(line(lab, "trace", POD, *TO, "--json").out)["reason"] == "database.stale"
-        assert set(statuses(lab, line, tmp_path).values()) == {3}
+        assert set(statuses(lab, line).values()) == {3}
         saved = str(tmp_path / "paused.kosnap")
         assert line(lab, "snapshot", "save", saved).status == 0
     assert TraceQuery((POD, *TO)).run(open_session(SessionOptions(snapshot=saved))).ok is None
@@ -63,14 +60,14 @@ def test_after_a_split_the_majority_answers(line: CommandLine, tmp_path: Path) -
         lab.cluster.nbctl("--wait=hv", *DROP, seconds=60)
         lab.cluster.start_raft_member(0, "sb")
         assert lab.cluster.confirms(POD, "10.16.0.13", 8080, works=False)
-        assert set(statuses(lab, line, tmp_path).values()) == {1}
+        assert set(statuses(lab, line).values()) == {1}
         pods = lab.server.store.all(lab.server.controllers.pods, "kube-system")[0]
         for pod in pods:
             if pod.labels.get("app") == "ovn-central" and pod.fields["spec.nodeName"] != NODES[0].name:
                 lab.faults.add(
                     "http_status", path=f"{pod.name}/exec", code=500, message="error dialing backend"
                 )
-        assert set(statuses(lab, line, tmp_path).values()) == {3}
+        assert set(statuses(lab, line).values()) == {3}
 
 
 def test_stalled_watch_raises_no_alarm(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.inventory.pod_survey import read_states
-from ko_tui.backend.paths.reach.connectivity import watched_results
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.paths.trace.plan import prepare_trace, preview_plan
 from ko_tui.backend.paths.trace.request import parse_line
@@ -35,15 +33,6 @@ def test_pods(watched: Watched) -> None:
     assert "default/underlay" in read_states(session)
     assert session.replicators["sb"].replica is not None  # connections were traced
     assert not words & {"arping", "ndisc6", "count-flows"}
-
-
-def test_network_tests(watched: Watched, tmp_path: Path) -> None:
-    session, words = watched
-    file = tmp_path / "tests.toml"
-    file.write_text('[[test]]\nname = "out"\nto = "default/server icmp"\nallow = "default/underlay"\n')
-    (result,) = watched_results(session, str(file))
-    assert len(result.unknown) == 1
-    assert "arping" not in words
 
 
 def test_the_trace_form_probes_only_when_the_trace_is_run(watched: Watched) -> None:

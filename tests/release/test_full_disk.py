@@ -68,17 +68,15 @@ def test_a_snapshot(running_lab: RunningLab, tmp_path: Path, size: str) -> None:
 @pytest.mark.parametrize(
     "words",
     [
-        ("test", "tests.toml", "--junit", "old"),
         ("nb", "backup", "old", "--force"),
         ("log", "all", "-o", "old", "--force"),
         ("tcpdump", "default/client", "tcp", "port", "9", "--seconds", "1", "-w", "old", "--force"),
     ],
 )
 def test_an_old_file_stays(running_lab: RunningLab, tmp_path: Path, words: tuple[str, ...]) -> None:
-    test = '[[test]]\nname = "one"\nto = "default/server"\nallow = "default/client"\n'
-    old = f"printf mine > old; printf {shlex.quote(test)} > tests.toml; {FILL}"
+    old = f"printf mine > old; {FILL}"
     done = on_small_disk(running_lab, tmp_path, "32k", *words, before=old)
-    assert done.status in (2, 3) and done.left.keys() == {"old", "tests.toml", "filler"}, done
+    assert done.status in (2, 3) and done.left.keys() == {"old", "filler"}, done
     assert done.left["old"] == 4 and "No space left on device" in done.err, done
 
 

@@ -24,18 +24,14 @@ MAX_NODES = 5  # each takes one exec, and more for its pods and its routes
 class NodeLimit:
     """The nodes that a question may query: at most ``most``, or all if that is None. Use it from one thread.
 
-    With ``all_receivers``, the limit does not apply to the nodes of a Service's endpoints. A saved cluster has no
-    limit, since nothing runs on its nodes.
+    A saved cluster has no limit, since nothing runs on its nodes.
     """
 
-    def __init__(
-        self, cluster: Cluster, most: int | None = MAX_NODES, *, all_receivers: bool = False
-    ) -> None:
+    def __init__(self, cluster: Cluster, most: int | None = MAX_NODES) -> None:
         self._cluster = cluster
         self._most = most if cluster.live else None
         self._admitted: set[str] = set()
         self._offered: set[str] = set()
-        self._all_receivers = all_receivers
         self._receivers: set[str] = set()
         self._pods = frozenset[str]()
         self.model = Model(cluster, is_narrow=True, budget=Budget() if cluster.live else None)
@@ -47,8 +43,6 @@ class NodeLimit:
         """
         preferred = list(filter(None, receivers))
         self._receivers.update(preferred)
-        if self._all_receivers:
-            self.require(preferred)
         offered = list(dict.fromkeys(filter(None, (*preferred, *nodes))))
         new = [node for node in offered if node not in self._offered]
         self._offered.update(new)

@@ -26,7 +26,6 @@ _DESCRIPTIONS = {
     "text": "what to explain or to look for",
     "time": "a duration such as 2h or 30s",
     "manifests": "the manifests themselves, as YAML",
-    "tests": "the tests themselves, as TOML: [[test]], to = 'prod/api tcp 80', allow = ['default/a'], deny = [...]",
     "most": f"characters of the answer (default {DEFAULT_ANSWER}, at most {MAX_ANSWER})",
 }
 """Of the parameters that are not fields of a query by the same name. The others have the help of their field."""

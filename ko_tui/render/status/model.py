@@ -14,7 +14,6 @@ from ko_tui.render.status.signs import is_problem, signed
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
-    from ko_tui.backend.model.finding import Finding
 
 
 class StatusModel:
@@ -26,18 +25,14 @@ class StatusModel:
         self.changes: RecentChanges | None = None  # None if the log was not read
         self.is_old = False  # the overview may no longer be true
 
-    def add(self, overview: Overview, tests: Finding | None = None, dns_age: str = "") -> None:
+    def add(self, overview: Overview, dns_age: str = "") -> None:
         """Add the result of a query. ``dns_age`` is "" unless its trace to DNS is old."""
-        self.assessment = problems.assess(overview, self.observations, tests, dns_age)
+        self.assessment = problems.assess(overview, self.observations, dns_age)
 
     @property
     def entries(self) -> Sequence[problems.ListedProblem]:
-        """The problems, the worst first, and the result of the network tests."""
-        return [
-            entry
-            for entry in self.assessment.entries
-            if is_problem(entry.check.severity) or entry.check.key == problems.TESTS
-        ]
+        """The problems, the worst first."""
+        return [entry for entry in self.assessment.entries if is_problem(entry.check.severity)]
 
     def list_footer(self, *, overflows: bool) -> str:
         """Return the number of notes, which are shown with the tables, and that of the entries if they do not fit."""

@@ -1,4 +1,4 @@
-"""The problems on the Status screen: the findings of ``status``, and those of network tests."""
+"""The problems on the Status screen: the findings of ``status``."""
 
 from __future__ import annotations
 
@@ -8,24 +8,17 @@ from typing import TYPE_CHECKING, NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.status.consequences import UNREACHABLE, connection_findings
-from ko_tui.backend.model.doubts import doubts_among
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
-from ko_tui.backend.paths.reach.failures import MAX_NAMED
 from ko_tui.i18n import join, tr
-from ko_tui.render.connectivity import failure_sentences, paths_summary
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import RANKS, is_problem, worst
 from ko_tui.render.status.times import age_text, clock_time
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.reach.check_query import CheckResult
     from ko_tui.backend.commands.status.model import Health
     from ko_tui.backend.commands.status.overview import Overview
-    from ko_tui.errors import KoError
-
-TESTS = "tests"  # the key of a finding that only this screen has
 
 
 class ListedProblem(NamedTuple):
@@ -65,16 +58,12 @@ class Assessment(NamedTuple):
         )
 
 
-def assess(
-    overview: Overview, observations: StatusObservations, tests: Finding | None = None, dns_age: str = ""
-) -> Assessment:
+def assess(overview: Overview, observations: StatusObservations, dns_age: str = "") -> Assessment:
     """Return the problems of an overview, and add them to ``observations``."""
     health = overview.health
     entries: list[ListedProblem] = []
     if health is not None:
         entries += _status_problems(health)
-    if tests is not None:
-        entries.append(ListedProblem(tests, command="test"))
     if health is None and overview.connections is not None:
         entries += map(_listed, connection_findings(overview.connections.value))
     entries = _worst_first([_with_age(entry, dns_age) for entry in entries])
@@ -87,7 +76,7 @@ def assess(
 
 
 def _with_onset(entry: ListedProblem, observations: StatusObservations, now: float) -> ListedProblem:
-    if entry.check.key.startswith((UNREACHABLE, TESTS)):  # a trace finds these some time after they appear
+    if entry.check.key.startswith(UNREACHABLE):  # a trace finds these some time after they appear
         return entry
     return entry._replace(since=observations.onset(entry.subject, now))
 
@@ -138,34 +127,6 @@ def _status_problems(health: Health) -> Iterator[ListedProblem]:
     if health.skipped:
         title = tr("Some nodes were not queried")
         yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))
-
-
-def network_tests_finding(checked: CheckResult) -> Finding:
-    """Return the results of the network tests as one finding."""
-    severities = {False: Severity.WARNING, None: Severity.UNKNOWN, True: Severity.OK}
-    severity = severities[checked.ok]
-    results = checked.tests
-    if severity is Severity.OK and any(result.unqueried_nodes for result in results):
-        severity = Severity.INFO
-    failures = [
-        tr("{name}: {text}", name=tr(result.test.name), text=failure_sentences(result)[0])
-        for result in results
-        if result.passed is False
-    ]
-    failures += [doubt.title for doubt in doubts_among(checked.findings)]
-    return Finding(
-        severity,
-        TESTS,
-        tr("Network tests: {text}", text=paths_summary(results)),
-        " ".join(failures[:MAX_NAMED]),
-    )
-
-
-def network_tests_error(error: KoError) -> Finding:
-    """Return the finding for network tests that could not be run."""
-    return Finding(
-        Severity.UNKNOWN, TESTS, tr("Network tests: {text}", text=error.what), next_step=error.next_step
-    )
 
 
 def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:

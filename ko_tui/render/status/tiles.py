@@ -34,7 +34,7 @@ from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import check_state
 from ko_tui.render.status.health import status_counts
-from ko_tui.render.status.problems import TESTS, Assessment
+from ko_tui.render.status.problems import Assessment
 from ko_tui.render.status.signs import RANKS, fitted, is_problem, sign, signed, worst
 from ko_tui.render.status.timeline import pod_suffix
 from ko_tui.render.status.times import DAY, age_text, clock_time
@@ -62,7 +62,6 @@ _KEY_PREFIXES = {
         "route.",
         "drift.",
         UNREACHABLE,
-        TESTS,
     ),
 }
 

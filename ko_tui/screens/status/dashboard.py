@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
-    from ko_tui.backend.model.finding import Finding
     from ko_tui.screens.links import ObjectLookup
 
 CHANGE_SECONDS = 60.0  # between readings of the changes, each of which reads the whole northbound log
@@ -65,7 +64,6 @@ class StatusScreen(OverviewScreen):
     def __init__(self) -> None:
         super().__init__()
         self.board = Board()
-        self._tests: Finding | None = None  # the result of the connectivity tests
         self._changes: RecentChanges | None = None
         self._changes_read_at = 0.0
 
@@ -84,28 +82,12 @@ class StatusScreen(OverviewScreen):
 
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
-        if self.ko.settings.network_tests and "tests" not in self.tasks:
-            self.run_task("tests", self._run_tests, self._show_tests)
         if fresh or now() - self._changes_read_at > CHANGE_SECONDS:
             self._load_changes()
 
     def _load_changes(self) -> None:
         self._changes_read_at = now()
         self.run_task("changes", _read_changes, self._show_changes)
-
-    def _run_tests(self, session: Cluster, cancel: Cancel) -> Finding:
-        # The first paint must not wait for the backend. The same applies to the other imports in functions.
-        from ko_tui.backend.commands.reach.check_query import WatchedCheck
-        from ko_tui.render.status.problems import network_tests_error, network_tests_finding
-
-        try:
-            return network_tests_finding(WatchedCheck(self.ko.settings.network_tests).run(session, cancel))
-        except KoError as error:
-            return network_tests_error(error)
-
-    def _show_tests(self, finding: Finding) -> None:
-        self._tests = finding
-        self._draw()
 
     def _show_changes(self, changes: RecentChanges | None) -> None:
         self._changes = changes
@@ -130,12 +112,13 @@ class StatusScreen(OverviewScreen):
     def _draw(self) -> None:
         if self.overview is None:
             return
+        # The first paint must not wait for the backend. The same applies to the other imports in functions.
         from ko_tui.render.status.model import StatusModel
 
         model = self.board.model or StatusModel(self.overview)
         dns = self.overview.connections
         dns_age = age_text(dns.taken_at) if dns is not None and is_old(self.session, dns.taken_at) else ""
-        model.add(self.overview, self._tests, dns_age)
+        model.add(self.overview, dns_age)
         model.changes = self._changes
         self.board.show(model)
         if self.health is not None:

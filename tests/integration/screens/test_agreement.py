@@ -3,26 +3,18 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.source import NETWORK_POLICIES, NODES, ForbiddenError, Resource, UnknownNameError
-from ko_tui.backend.commands.reach.check_query import Check
+from ko_tui.backend.access.source import NETWORK_POLICIES, ForbiddenError, Resource, UnknownNameError
 from ko_tui.backend.commands.trace.name_lookup import NOT_CHECKED
 from ko_tui.config import Settings
 from tests.integration.screens.conftest import Driven, Running, open_demo
 from tests.support.saved import DOUBT, open_model, put_in_doubt, uncached
 
 REFUSAL = "The list is forbidden."
-
-
-def with_tests(folder: Path) -> Settings:
-    file = folder / "network.toml"
-    file.write_text("[[test]]\nto = 'default/server icmp'\nallow = 'default/client'\n")
-    return Settings(start="what-if", network_tests=str(file))
 
 
 def refusing(resource: Resource, monkeypatch: pytest.MonkeyPatch) -> Cluster:
@@ -48,12 +40,14 @@ async def result_of(driven: Driven, line: str) -> str:
     return driven.text()
 
 
-async def test_a_stale_database_shows_on_each_screen(running: Running, tmp_path: Path) -> None:
+async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
     cluster = open_model()
-    async with running(open_session=lambda: cluster, settings=with_tests(tmp_path), settle=False) as driven:
-        assert "✔ ok" in await result_of(driven, "test")
+    async with running(
+        open_session=lambda: cluster, settings=Settings(start="what-if"), settle=False
+    ) as driven:
+        assert "✔" in await result_of(driven, "reach default/server icmp --from client")
         put_in_doubt(cluster)
-        for line in ("test", "reach default/server icmp --from client", "changes", "drops"):
+        for line in ("reach default/server icmp --from client", "changes", "drops"):
             assert "✔" not in await result_of(driven, line), line
             assert DOUBT in driven.app.screen.caveats[0], line
         for line in ("reach --from client --to hairpin", "map"):
@@ -65,19 +59,8 @@ async def test_a_stale_database_shows_on_each_screen(running: Running, tmp_path:
         assert "✔" not in driven.text().splitlines()[2]
         await result_of(driven, "when")
         assert "unknown" in driven.app.screen.count_text
-        await result_of(driven, "diagnose IPPorts tcp-127.0.0.1-80")
+        await driven.command("diagnose IPPorts tcp-127.0.0.1-80")
         await driven.sees(DOUBT)
-
-
-async def test_tests_do_not_pass_without_all_endpoints(
-    running: Running, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    cluster = refusing(NODES, monkeypatch)
-    settings = with_tests(tmp_path)
-    assert Check(settings.network_tests).run(cluster).ok is None
-    async with running(open_session=lambda: cluster, settings=settings, settle=False) as driven:
-        assert "✔" not in await result_of(driven, "test")
-        assert driven.app.screen.caveats
 
 
 async def test_refused_policies_are_not_reported_as_absent(

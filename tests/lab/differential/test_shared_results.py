@@ -8,12 +8,14 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import has_own_port
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.inventory.policy_check import PolicyCheck
+from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.reach.grid import grid_targets, reach_grid
 from ko_tui.backend.paths.reach.reachability import Reachability
@@ -41,7 +43,10 @@ def _answers(cluster: Cluster, destinations: Sequence[str], step: int) -> Answer
     ends = list(filter(has_own_port, cluster.inventory().endpoints))
     tracer = Reachability(cluster)
     for words in (*destinations, *(f"{end.key} tcp 80" for end in ends)):
-        yield from _by_source(words, tracer.to(parse_words(["all", *words.split()])))
+        request = parse_words(["all", *words.split()])
+        destination = find_destination(cluster, request.destination, request.namespace)
+        results = tracer.results(request, tracer.sources(destination), destination)
+        yield from _by_source(words, replace(results, checked=-1))
     for column in reach_grid(cluster, grid_targets(cluster)):
         name = column.target.request.destination
         yield from _by_source(name, column.results)

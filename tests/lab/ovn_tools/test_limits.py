@@ -53,18 +53,6 @@ def test_no_change_has_a_reason(
 
 
 @needs_ovn
-def test_a_proposed_policy_is_named_by_the_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    file, tests = tmp_path / "a.yaml", tmp_path / "tests.toml"
-    file.write_text(
-        "{kind: NetworkPolicy, metadata: {name: lock}, "
-        "spec: {podSelector: {matchLabels: {app: server}}, policyTypes: [Ingress]}}"
-    )
-    tests.write_text('[[test]]\nto = "default/server tcp 80"\nallow = "default/client"\n')
-    assert main([ON_MODEL, "what-if", str(file), "--test", str(tests)]) == 1
-    assert "cannot. NetworkPolicy default/lock: It has no ingress rules" in capsys.readouterr().out
-
-
-@needs_ovn
 def test_an_old_northd_does_not_know_pass(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

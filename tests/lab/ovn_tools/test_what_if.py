@@ -26,19 +26,6 @@ __all__ = ["model"]
 
 
 @needs_ovn
-def test_connectivity_tests_run_on_the_changed_copy(
-    capsys: pytest.CaptureFixture[str], tmp_path: Path
-) -> None:
-    tests = tmp_path / "tests.toml"
-    tests.write_text('[[test]]\nto = "vpc2/tenant-b tcp 80"\nallow = "vpc2/tenant-a"\n')
-    words = [ON_MODEL, "what-if", "--test", str(tests), "--", "nbctl"]
-    assert main([*words, "lsp-set-enabled", "tenant-a.vpc2", "disabled"]) == 1
-    assert (
-        "must connect, but cannot. Port tenant-a.vpc2 of vpc2/tenant-a is disabled" in capsys.readouterr().out
-    )
-
-
-@needs_ovn
 def test_commands_are_tried_on_a_copy(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     words = ["lsp-set-enabled", "tenant-a.vpc2", "disabled"]
     assert main([ON_MODEL, "what-if", "--json", "--", "nbctl", *words]) == 1
@@ -219,14 +206,10 @@ def test_a_route_replaces_one_without_a_policy(tmp_path: Path, capsys: pytest.Ca
 @needs_ovn
 def test_the_rest_of_a_file_takes_effect(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """kubectl apply goes on behind an object that is refused. The policy is named, although its name is a letter."""
-    (tmp_path / "tests.toml").write_text('[[test]]\nto = "default/server tcp 80"\nallow = "default/client"')
     text = f"{GROUP.replace('priority: 2', 'priority: 201')}\n---\n{WEB.format('server', '')}"
-    status, told = told_of(text, tmp_path, capsys, "--test", str(tmp_path / "tests.toml"))
+    status, told = told_of(text, tmp_path, capsys)
     assert status == 2 and told.startswith("Kube-OVN rejects SecurityGroup unused")
-    assert (
-        "pairs lose connections" in told
-        and "cannot. NetworkPolicy default/t: It has no ingress rules" in told
-    )
+    assert "pairs lose connections" in told and "NetworkPolicy default/t" in told
 
 
 @needs_ovn
@@ -244,10 +227,7 @@ def test_a_cancelled_query_stops(model: Cluster) -> None:
         WhatIf(nbctl="nbctl acl-del ovn-default").run(model, cancel)
 
 
-def test_a_change_breaks_isolation_on_all_ports(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    tests = tmp_path / "isolation.toml"
-    tests.write_text('[[test]]\nto = "prod/api all family=4"\ndeny = "default/server"')
-    assert main([ON_MODEL, "test", str(tests)]) == 0
+def test_a_change_of_one_unused_port_is_found(capsys: pytest.CaptureFixture[str]) -> None:
     acl = ["acl-add", "ovn-default", "to-lport", "9000", "udp.dst == 4711", "allow-related"]
-    assert main([ON_MODEL, "what-if", "--test", str(tests), "--", "nbctl", *acl]) == 1
-    assert "ko-tui trace default/server 10.16.0.20:4711 udp" in capsys.readouterr().out
+    assert main([ON_MODEL, "what-if", "--", "nbctl", *acl]) == 1
+    assert "4711" in capsys.readouterr().out

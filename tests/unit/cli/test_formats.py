@@ -53,7 +53,7 @@ def test_a_failed_check_is_a_metric_too(capsys: Capture, tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize(
-    ("typed", "command"), [("check a.toml", "test a.toml"), ("get subnets", "map"), ("stauts", "status")]
+    ("typed", "command"), [("apply a.yaml", "what-if a.yaml"), ("get subnets", "map"), ("stauts", "status")]
 )
 def test_an_unknown_command_is_corrected(capsys: Capture, typed: str, command: str) -> None:
     assert main(typed.split()) == 2

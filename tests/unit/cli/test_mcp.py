@@ -58,7 +58,6 @@ def test_the_tools_and_their_parameters() -> None:
         "reach": "destination [protocol] [port]",
         "why": "pod",
         "what_if": "manifests",
-        "test": "tests",
     }
     assert {name: signature(name).removesuffix("[most]").strip() for name in published} == published
 
@@ -70,13 +69,11 @@ def test_nothing_that_writes_is_offered(name: str, tmp_path: Path) -> None:
     assert not any(isinstance(need, Write) for need in query.needs())
 
 
-@pytest.mark.parametrize(
-    ("name", "parameter"), [("what_if", "manifests"), ("test", "tests"), ("explain", "text")]
-)
+@pytest.mark.parametrize(("name", "parameter"), [("what_if", "manifests"), ("explain", "text")])
 def test_a_client_gives_the_content_of_a_file(name: str, parameter: str, tmp_path: Path) -> None:
-    query = TOOLS[name].make_query({parameter: "network.toml"}, tmp_path)
+    query = TOOLS[name].make_query({parameter: "policy.yaml"}, tmp_path)
     assert query.file == str(tmp_path / parameter)
-    assert Path(query.file).read_text() == "network.toml"
+    assert Path(query.file).read_text() == "policy.yaml"
 
 
 def test_drops_are_read_once_without_a_time(tmp_path: Path) -> None:

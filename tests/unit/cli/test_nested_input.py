@@ -22,14 +22,12 @@ def database(*records: str) -> str:
 @pytest.mark.parametrize(
     ("words", "content"),
     [
-        (("--demo", "test", "FILE"), f"test = {DEEP}"),
-        (("--demo", "test", "FILE"), f"test = {'[' * 101 + ']' * 101}"),
         (("--demo", "what-if", "FILE"), DEEP),
         (("--demo", "what-if", "FILE"), "[" * 101 + "]" * 101),
         (("--kubeconfig", "FILE", "nb", "status"), f"clusters: {DEEP}"),
         (("--snapshot", "FILE", "nbctl", "ls-list"), database(SCHEMA, f'{{"A":{DEEP}}}')),
     ],
-    ids=range(6),
+    ids=range(4),
 )
 def test_it_is_refused(
     words: tuple[str, ...], content: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]

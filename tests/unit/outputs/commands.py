@@ -20,7 +20,6 @@ WITH_JSON = {
     "whois-pod": "whois 10.16.0.11",
     "whois-free": "whois 10.16.0.200",
     "pods": "pods",
-    "test": "test network.toml --all",
     "follow": "follow default/client default/server icmp",
     "when": "when default/client svc/default/empty tcp 80",
     "changes": "changes --all",

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 from typing import Any
 
@@ -14,24 +13,19 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.saved_lflows import lflow_list
 from ko_tui.backend.commands.query import to_json
-from ko_tui.backend.commands.reach.check_query import Check
 from ko_tui.backend.commands.reach.reach_query import ReachQuery
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.network.policies.unchecked import UncheckedPolicies
 from ko_tui.backend.paths.reach import all_ports
-from ko_tui.backend.paths.reach.connectivity import ConnectivityResult
-from ko_tui.backend.paths.reach.connectivity_file import InvalidTestsError
 from ko_tui.backend.paths.reach.openings import Opening
 from ko_tui.backend.paths.reach.peer_names import PeerNames
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.rule_use import RuleUse, find_rule_use
 from ko_tui.backend.paths.trace.whole import trace_request
-from ko_tui.cli.entry import main
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
-from ko_tui.render.connectivity import failure_sentences
 from ko_tui.render.open_ports import opening_ports
 from tests.support.changed_model import NO_NODE, changed_model, model_with_early_drop
-from tests.support.saved import ON_MODEL, open_model, put_in_doubt
+from tests.support.saved import open_model, put_in_doubt
 
 pytestmark = pytest.mark.sweep
 
@@ -54,10 +48,6 @@ def openings(cluster: Cluster, *words: str, sources: str = "") -> list[Opening]:
 
 def states_of(cluster: Cluster, source: str) -> set[str]:
     return {each.state for each in openings(cluster, API, "family=4") if source in each.endpoints}
-
-
-def isolation(cluster: Cluster, to: str, deny: str, more: str = "") -> ConnectivityResult:
-    return Check(tests=f'[[test]]\nto = "{to}"\ndeny = "{deny}"\n{more}').run(cluster).tests[0]
 
 
 def flows_with(cluster: Cluster, text: str, datapath: str = "ovn-default") -> list[Flow]:
@@ -123,7 +113,6 @@ def test_one_source_gets_its_destinations_and_the_table_on_request(model: Cluste
 def test_a_vpc_without_a_default_route_reaches_no_external_address() -> None:
     demo = open_session(SessionOptions(demo=True))
     assert [each.endpoints for each in openings(demo, sources="vpc2/tenant-a")] == [["vpc2/tenant-b"]]
-    assert isolation(demo, "default/underlay all", "vpc2/tenant-a").passed
 
 
 @pytest.mark.parametrize(
@@ -156,62 +145,22 @@ def test_a_group_is_named_only_with_all_its_members(model: Cluster) -> None:
     assert names.of(prod & ~roster.bit(roster.endpoints[API])) == ["prod/db-0"]
 
 
-def test_isolation_is_proven(model: Cluster) -> None:
-    assert isolation(model, "vpc//vpc2 all", "vpc//ovn-cluster").passed
-    assert isolation(model, f"{API} all", "prod/*").passed
-    assert isolation(model, "vpc//none all", "*").error
-
-
-@pytest.mark.parametrize(
-    ("to", "deny"),
-    [
-        (f"{API} all", "default/*"),
-        ("prod/db-0 all", "default/server"),
-        ("default/server all family=6", "prod/*"),
-    ],
-)
-def test_the_packet_of_a_failure_arrives(
-    model: Cluster, to: str, deny: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    result = isolation(model, to, deny)
-    assert result.passed is False
-    _, *words = shlex.split(failure_sentences(result)[-1])
-    assert main([ON_MODEL, *words]) == 0
-    assert to.partition(" ")[0] in capsys.readouterr().out
-
-
-def test_a_service_breaks_isolation(model: Cluster) -> None:
-    match = 'inport == "client.default" && ip4.dst == 10.16.0.13'
-    cluster = with_flows(model, "vlan.present", match=match)
-    (path,) = isolation(cluster, "default/web-1 all family=4", "default/client").broken
-    assert path.request.backend.startswith("10.16.0.13:")
-    assert trace_request(cluster, path.request).flows.arrives
-
-
-@pytest.mark.parametrize(("to", "more"), [("svc/default/web all", ""), ("prod/* all", 'allow = "prod/*"')])
-def test_invalid_tests_of_all_ports(model: Cluster, to: str, more: str) -> None:
-    with pytest.raises(InvalidTestsError):
-        isolation(model, to, "*", more)
-
-
 @pytest.mark.parametrize("change", [{"actions": "future_action;"}, {"priority": 3000}])
 def test_unknown_actions_and_equal_priorities_prove_nothing(model: Cluster, change: dict[str, Any]) -> None:
     cluster = with_flows(model, ALLOW, **change)
     assert states_of(cluster, "default/client") == {"undecided"}
-    assert isolation(cluster, f"{API} all family=4", "default/client").passed is None
 
 
 def test_a_policy_outside_ovn_is_unknown(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(all_ports, "unchecked_policies", lambda *_: UncheckedPolicies(ingress=("prod/a",)))
     assert states_of(model, "default/client") == {"unenforced"}
-    assert isolation(model, f"{API} all", "default/client").passed is None
 
 
 def test_unbound_ports_and_stale_databases_are_unknown() -> None:
     cluster = changed_model(("sb", "Port_Binding", "client.default", NO_NODE))
     assert states_of(cluster, "default/client") == {"unbound"}
     put_in_doubt(cluster)
-    assert Check(tests='[[test]]\nto = "vpc//vpc2 all"\ndeny = "prod/*"').run(cluster).ok is None
+    assert ReachQuery(("vpc2/tenant-b",)).run(cluster).ok is None
     assert use_of(cluster, flows_with(cluster, ALLOW)[0]).doubt
 
 

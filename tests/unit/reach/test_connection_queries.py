@@ -3,22 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.source import NETWORK_POLICIES, Cancel, ForbiddenError, Resource
-from ko_tui.backend.commands.query import to_json
-from ko_tui.backend.commands.reach.check_query import Check
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.reach.reach_query import ReachQuery
 from ko_tui.backend.commands.what_if.what_if_query import WhatIf
-from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.paths.reach.baseline import make_baseline
 from ko_tui.errors import UsageError
 from tests.support.saved import open_model
 
-TESTS = '[[test]]\nto = "prod/api-6b9f7 tcp 80"\nallow = ["default/client", "default/server"]'
 REFUSED = "{kind: NetworkPolicy, metadata: {name: a}, spec: {podSelector: {}, policyTypes: [Both]}}"
 
 
@@ -33,19 +27,6 @@ def cancelled() -> Cancel:
     cancel = Cancel()
     cancel.cancel()
     return cancel
-
-
-def test_check_takes_its_tests_as_text(model: Cluster) -> None:
-    result = Check(tests=TESTS).run(model)
-    assert result.ok is False
-    assert [finding.key for finding in result.findings] == ["test_failed"]
-    assert [path["source"] for path in to_json(result)["tests"][0]["broken"]] == ["default/server"]
-
-
-def test_a_cancelled_check_is_unknown(model: Cluster) -> None:
-    result = Check(tests=TESTS).run(model, cancelled())
-    assert result.ok is None
-    assert len(result.tests[0].unknown) == 2
 
 
 def test_a_cancelled_reach_is_unknown(model: Cluster) -> None:
@@ -66,20 +47,3 @@ def test_what_if_takes_its_manifests_as_text(model: Cluster) -> None:
 def test_what_if_takes_exactly_one_change(model: Cluster) -> None:
     with pytest.raises(UsageError):
         WhatIf(manifests=REFUSED, nbctl="nbctl show").run(model)
-
-
-def test_a_baseline_reports_policies_that_cannot_be_listed(
-    model: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    list_objects = type(model.source).list
-
-    def without_policies(source: Any, resource: Resource, **options: Any) -> Any:
-        if resource == NETWORK_POLICIES:
-            raise ForbiddenError("forbidden")
-        return list_objects(source, resource, **options)
-
-    monkeypatch.setattr(type(model.source), "list", without_policies)
-    findings = make_baseline(model, cancel=cancelled()).findings
-    assert [(finding.severity, finding.facts["name"]) for finding in findings] == [
-        (Severity.UNKNOWN, "NetworkPolicy")
-    ]

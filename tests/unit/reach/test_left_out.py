@@ -19,7 +19,6 @@ from ko_tui.backend.commands.inventory.pods import Pods
 from ko_tui.backend.commands.inventory.whois import Whois
 from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.query import Query, Result
-from ko_tui.backend.commands.reach.check_query import Check, WatchedCheck
 from ko_tui.backend.commands.reach.reach_query import ReachQuery
 from ko_tui.backend.commands.snapshot.save import _Saver
 from ko_tui.backend.commands.trace.query import TraceQuery
@@ -30,20 +29,15 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.state.port_bindings import port_bindings
-from ko_tui.backend.paths.reach import baseline, reachability
+from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.grid import cell_piece
 from ko_tui.render.lines import plain
 from ko_tui.render.repairs import repair_lines
-from ko_tui.render.status.problems import network_tests_finding
 from tests.support.changed_model import changed_model
 from tests.support.saved import DOUBT, put_in_doubt
-
-TO_SERVER = "[[test]]\nto = 'default/server icmp'\nallow = 'default/client'\n"
-TO_WEB = "[[test]]\nto = 'default/web-0 icmp'\nallow = 'default/client'\n"
-TO_SERVICE = "[[test]]\nto = 'svc/default/web:80'\nallow = 'default/client'\n"
 
 
 @pytest.fixture
@@ -80,14 +74,6 @@ def keys(result: Result) -> set[str]:
     return {finding.key for finding in result.findings}
 
 
-def test_check_queries_every_receiving_node(model: Cluster, queried: set[str]) -> None:
-    homes = {
-        end.node for end in model.inventory().endpoints if end.key in ("default/server", "default/web-0")
-    }
-    assert Check(tests=TO_SERVER + TO_WEB + TO_SERVICE).run(model).ok
-    assert len(homes) == 2 and queried >= {*homes, "first", "second"}
-
-
 @pytest.mark.usefixtures("queried")
 def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Cluster) -> None:
     result = ReachQuery(("svc/default/web", "tcp", "80"), sources="~^default/client$").run(model)
@@ -95,50 +81,19 @@ def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Cluster) -> 
     assert ReachQuery(to="~default/web$", sources="~^default/client$").run(model).ok is None
 
 
-@pytest.mark.usefixtures("queried")
 @pytest.mark.parametrize(
-    ("text", "severity"),
+    "query",
     [
-        (TO_WEB, Severity.INFO),
-        (TO_SERVICE, Severity.UNKNOWN),
-        (TO_SERVICE.replace("allow", "deny"), Severity.WARNING),
+        ReachQuery(("default/server",), sources="~^default/client$"),
+        Pods("~^default/client$"),
+        Why("default/client"),
+        TraceQuery(("default/client", "default/server", "tcp", "80")),
+        TraceQuery(("default/client", "svc/default/web", "tcp", "80")),
+        Whois("10.16.0.10"),
     ],
 )
-def test_the_dashboard_counts_the_nodes_that_were_left_out(
-    model: Cluster, tmp_path: Path, text: str, severity: Severity
-) -> None:
-    file = tmp_path / "network.toml"
-    file.write_text(text)
-    finding = network_tests_finding(WatchedCheck(str(file)).run(model))
-    assert finding.severity is severity and finding.title.endswith("nodes not queried")
-
-
-@pytest.mark.usefixtures("queried")
-def test_write_reports_what_was_left_out_or_may_be_stale(
-    model: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    destinations = baseline._destinations
-    monkeypatch.setattr(baseline, "_destinations", lambda *args: list(destinations(*args))[:1])
-    put_in_doubt(model)
-    result = Check(str(tmp_path / "network.toml"), write=True).run(model)
-    assert result.ok is None and keys(result) >= {"nodes.left_out", "database.stale"}
-
-
-@pytest.mark.parametrize(
-    ("query", "ok"),
-    [
-        (Check(tests=TO_SERVER), True),
-        (Check(tests=TO_SERVER.replace("allow", "deny")), False),
-        (ReachQuery(("default/server",), sources="~^default/client$"), True),
-        (Pods("~^default/client$"), True),
-        (Why("default/client"), True),
-        (TraceQuery(("default/client", "default/server", "tcp", "80")), True),
-        (TraceQuery(("default/client", "svc/default/web", "tcp", "80")), True),
-        (Whois("10.16.0.10"), True),
-    ],
-)
-def test_a_stale_copy_turns_a_yes_into_unknown(model: Cluster, query: Query[Result], ok: bool) -> None:
-    assert query.run(model).ok is ok
+def test_a_stale_copy_turns_a_yes_into_unknown(model: Cluster, query: Query[Result]) -> None:
+    assert query.run(model).ok is True
     put_in_doubt(model)
     result = query.run(model)
     assert result.ok is None and "database.stale" in keys(result)
@@ -161,13 +116,6 @@ def test_a_snapshot_keeps_the_doubt(model: Cluster, tmp_path: Path) -> None:
     (finding,) = doubts(saved)
     saved.close()
     assert finding.title.endswith(DOUBT)
-
-
-def test_the_junit_report_of_a_stale_copy_does_not_pass(model: Cluster, tmp_path: Path) -> None:
-    report = tmp_path / "report.xml"
-    put_in_doubt(model)
-    Check(tests=TO_SERVER, junit=str(report)).run(model)
-    assert 'name="database.stale"' in report.read_text() and 'errors="0"' not in report.read_text()
 
 
 @pytest.mark.usefixtures("queried")
@@ -240,16 +188,6 @@ def test_cancelled_pods_are_not_called_unreadable(model: Cluster, monkeypatch: p
 def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:
     session = changed_model(("nb", "Logical_Switch_Port", "client.default", {"addresses": ["set", 1]}))
     assert port_bindings(session).ports["client.default"].addresses
-
-
-def test_the_dashboard_loses_its_tick_when_the_copy_becomes_stale(model: Cluster, tmp_path: Path) -> None:
-    file = tmp_path / "network.toml"
-    file.write_text(TO_SERVER)
-    query = WatchedCheck(str(file))
-    assert network_tests_finding(query.run(model)).severity is Severity.OK
-    put_in_doubt(model)
-    finding = network_tests_finding(query.run(model))
-    assert (finding.severity, finding.evidence) == (Severity.UNKNOWN, DOUBT)
 
 
 def test_fix_has_no_tick_if_its_result_is_unknown() -> None:

@@ -134,7 +134,6 @@ def test_the_search_for_leaks_finds_other_notations() -> None:
 def redacted_demo(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Any]:
     file = tmp_path_factory.mktemp("redacted") / "demo.kosnap"
     replacements = redact(DEMO, file)
-    file.with_name("network.toml").write_text(translated((INPUTS / "network.toml").read_text(), replacements))
     return file, replacements
 
 
@@ -145,7 +144,7 @@ def test_every_command_gives_the_same_verdicts(
     name: str, redacted_demo: tuple[Path, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file, replacements = redacted_demo
-    line = translated(LINES[name], replacements).replace("network.toml", str(file.with_name("network.toml")))
+    line = translated(LINES[name], replacements)
     monkeypatch.chdir(INPUTS)
     assert verdicts(file, shlex.split(line)) == verdicts(DEMO, shlex.split(LINES[name]))
 

@@ -1,1 +1,1 @@
-"""``ko-tui reach`` and ``ko-tui test``."""
+"""``ko-tui reach``."""

@@ -31,10 +31,10 @@ from ko_tui.backend.paths.reach.grid import (
     summarize_grid,
 )
 from ko_tui.backend.paths.reach.openings import OpenPorts
+from ko_tui.backend.paths.reach.peer_names import workload_key
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison, policy_findings
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.result import Reach, ReachState
-from ko_tui.backend.paths.reach.selection import workload_key
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr

@@ -26,17 +26,18 @@ from ko_tui.backend.commands.what_if.validation import ObjectRefusedError
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import find_destination, find_source
 from ko_tui.backend.model.state.manifests import manifest_of
+from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.writers.manifests import LEFT_OUT, ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.network.writers.notes import install_notes
 from ko_tui.backend.paths.diagnosis.cause import Blocker
 from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
-from ko_tui.backend.paths.reach.connectivity import backend_addresses
 from ko_tui.backend.paths.reach.network_state import NetworkState
 from ko_tui.backend.paths.reach.reachability import reach_from
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.trace.default_port import with_default_port
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
 from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
@@ -315,7 +316,7 @@ class _RepairSearch:
         """Return the addresses of the destination, including the backends of a Service."""
         addresses = set(self._destination.ips)
         if self._destination.kind == "service":
-            backends = backend_addresses(cluster)
+            backends = _backend_addresses(cluster)
             addresses.update(*(backends.get(ip, ()) for ip in self._destination.ips))
         return addresses
 
@@ -347,3 +348,14 @@ def _next_steps(cluster: Cluster, request: TraceRequest) -> Sequence[str]:
         return [error.next_step] if error.next_step else []
     steps = result.parts[-1].diagnosis.next_steps
     return [step.text for step in steps if step.text and step.key not in ("fix", "why_not")]
+
+
+def _backend_addresses(cluster: Cluster) -> dict[str, set[str]]:
+    """Return, for each address of a Service, the addresses that OVN's load balancers send its connections to."""
+    addresses: dict[str, set[str]] = {}
+    with lock_simulator(cluster) as simulator:
+        for row in simulator.southbound.database.table("Load_Balancer").rows():
+            for vip, backends in row["vips"].items():
+                hosts = {host_of(backend) for backend in backends.split(",") if backend}
+                addresses.setdefault(host_of(vip), set()).update(hosts)
+    return addresses

@@ -82,12 +82,10 @@ def try_change(
     cluster: Cluster,
     copy: DatabaseCopy,
     change: Callable[[], AppliedChange | None],
-    on_changed: Callable[[Cluster], None] | None = None,
 ) -> NetworkComparison:
     """Start ``copy``, call ``change``, and return the effects on connections. The cluster is not changed.
 
-    ``on_changed`` gets the changed network as a saved cluster, which is valid until it returns. Raises
-    MissingProgramsError, CopyFailedError and ClusterError kinds.
+    Raises MissingProgramsError, CopyFailedError and ClusterError kinds.
     """
     inventory = cluster.inventory()
     with copy:
@@ -104,8 +102,6 @@ def try_change(
         endpoints = comparable_endpoints([*inventory.endpoints, *new_nics])
         comparison = compare(before, after, endpoints, witness)
         notes = list(_release_notes(cluster, release_of(old_databases["sb"])))
-        if on_changed is not None:
-            on_changed(after.cluster)
     unknown = [*doubts(cluster), *disputed_findings(comparison)]
     if copy.cluster_has_stock_ranking:
         states = old_databases, new_databases

@@ -5,13 +5,12 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from pathlib import Path
 from typing import Annotated
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.query import Frontend, Need, Query, Result, all_ok, argument, option
+from ko_tui.backend.commands.query import Frontend, Need, Query, Result, argument, option
 from ko_tui.backend.commands.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.commands.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.commands.what_if.trial import AppliedChange, prepare_change, try_change
@@ -19,8 +18,6 @@ from ko_tui.backend.commands.what_if.validation import ObjectRefusedError
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.writers.manifests import read_manifests, read_text
 from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison
-from ko_tui.backend.paths.reach.connectivity import ConnectivityResult, check_connectivity
-from ko_tui.backend.paths.reach.connectivity_file import ConnectivityTest, parse_tests, read_tests
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 
@@ -28,16 +25,12 @@ _NBCTL_NAMES = ("nbctl", "ovn-nbctl")
 
 
 class WhatIfResult(Result, frozen=True):
-    """The effects of a change, and the results of the ``tests`` after it.
-
-    ``ok`` is whether the tests pass or, without tests, whether no connection changes.
-    """
+    """The effects of a change. ``ok`` is whether no connection changes."""
 
     not_in_json = ("comparison",)
     also_in_json = ("changes", "refused", "notes", "selected", "effects")
 
     comparison: NetworkComparison
-    tests: Sequence[ConnectivityResult] = ()
 
     @property
     def changes(self) -> bool:
@@ -68,8 +61,7 @@ class WhatIfResult(Result, frozen=True):
 class WhatIf(Query[WhatIfResult], frozen=True):
     """Show which connections a manifest or an ovn-nbctl command would break or allow. The change is applied to a
     local copy of the OVN databases, and a real ovn-northd computes its flows. The cluster is not changed. Exit
-    status 0: no connections are affected; 1: some are; 2: an object is refused. With --test, the tests decide the
-    exit status."""
+    status 0: no connections are affected; 1: some are; 2: an object is refused."""
 
     cluster_options = ("--namespace",)
 
@@ -85,10 +77,6 @@ class WhatIf(Query[WhatIfResult], frozen=True):
     nbctl: Annotated[str, option("nbctl and its commands, quoted as for a shell", hidden=True)] = ""
     delete: Annotated[bool, option("delete the objects instead of applying them")] = False
     all: Annotated[bool, option("list every endpoint by name")] = False
-    check: Annotated[
-        str, option("also run these connectivity tests on the changed copy", "--test", metavar="FILE")
-    ] = ""
-    tests: Annotated[str, option("the tests themselves, as TOML", hidden=True)] = ""
     pod: Annotated[
         bool,
         option(
@@ -122,22 +110,16 @@ class WhatIf(Query[WhatIfResult], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhatIfResult:
         text = read_text(self.file, frontend.stdin) if self.file else self.manifests
-        tests = self._read_tests()
-        results: list[ConnectivityResult] = []
-
-        def run_tests(changed: Cluster) -> None:
-            results.extend(check_connectivity(changed, tests, cancel=cancel))
-
         with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
             try:
                 change = self._change(cluster, copy, text)
-                comparison = try_change(cluster, copy, change, run_tests if tests else None)
+                comparison = try_change(cluster, copy, change)
             except ObjectRefusedError as error:
                 if not self.json:
                     raise
                 comparison = NetworkComparison(refused=[error.what])
-        findings = [*_failure_findings(comparison, results), *comparison.findings]
-        return WhatIfResult(comparison, results, ok=_is_ok(comparison, results), findings=findings)
+        findings = [*_failure_findings(comparison), *comparison.findings]
+        return WhatIfResult(comparison, ok=_is_ok(comparison), findings=findings)
 
     def _nbctl_args(self) -> list[str]:
         """Return the arguments for ovn-nbctl(8); none if ``nbctl`` is not a command line of that program."""
@@ -146,11 +128,6 @@ class WhatIf(Query[WhatIfResult], frozen=True):
         except ValueError:
             return []
         return args if program in _NBCTL_NAMES else []
-
-    def _read_tests(self) -> list[ConnectivityTest]:
-        if self.tests:
-            return parse_tests(self.tests, "tests")
-        return read_tests(Path(self.check)) if self.check else []
 
     def _change(self, cluster: Cluster, copy: DatabaseCopy, text: str) -> Callable[[], AppliedChange | None]:
         if self.nbctl:
@@ -172,20 +149,16 @@ def _without_file_option(args: Sequence[str]) -> list[str]:
     return words
 
 
-def _failure_findings(comparison: NetworkComparison, tests: Sequence[ConnectivityResult]) -> list[Finding]:
+def _failure_findings(comparison: NetworkComparison) -> list[Finding]:
     """Return why the result is negative; nothing if it is not."""
     if comparison.refused:
         return [Finding(Severity.CRITICAL, "what_if.refused", reason) for reason in comparison.refused]
-    if failed := sum(test.passed is False for test in tests):
-        title = tr("Failed tests: {count:,}", count=failed)
-        return [Finding(Severity.CRITICAL, "what_if.tests_fail", title, facts={"count": failed})]
-    if comparison.changes and not tests:
+    if comparison.changes:
         return [Finding(Severity.WARNING, "what_if.affected", tr("Some connections are affected."))]
     return []
 
 
-def _is_ok(comparison: NetworkComparison, tests: Sequence[ConnectivityResult]) -> bool | None:
-    if comparison.refused:
+def _is_ok(comparison: NetworkComparison) -> bool | None:
+    if comparison.refused or comparison.changes:
         return False
-    ok = all_ok(test.passed for test in tests) if tests else not comparison.changes
-    return None if ok and comparison.findings else ok
+    return None if comparison.findings else True

@@ -34,7 +34,6 @@ from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
     denying_rule,
     describe_overriding_exception,
-    describe_rules,
     explain_security_groups,
     failed_rule,
     overriding_exceptions,
@@ -65,7 +64,6 @@ from ko_tui.util.regex import regex
 UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
 """The keys of causes whose title does not name their object."""
 MAX_AGE = 60.0  # seconds for which objects and labels are cached
-_RULE_NUMBER = regex(r"\.ingress\.allow\.IPv[46]\.(\d+)")  # in the name of an address set
 _ROUTE = regex(r"ip[46]\.(src|dst) == ([0-9a-fA-F.:/]+)")
 
 
@@ -113,32 +111,6 @@ def find_cause(trace: TracedPacket, model: Model, detail: CauseDetail = CauseDet
     if outcome is None:
         return None
     return _CauseSearch(model, trace, outcome, detail).find()
-
-
-def allowing_rule(cluster: Cluster, trace: TracedPacket) -> str:
-    """Return which NetworkPolicy rule lets a delivered packet in, or that no policy blocks it. Raises KoError."""
-    names = known_names(cluster, trace.source, trace.destination)
-    for step in reversed(trace.flows.stages):
-        stage = step.stage
-        group = port_group(stage.match) if stage.name.startswith("ls_out_acl") else None
-        policy = names.for_match(stage.match).known_port_group(group[1]) if group else None
-        if policy is not None and policy.kind == "NetworkPolicy" and acl_use(stage) == "acl_np_allow":
-            return tr(
-                "NetworkPolicy {name} allows it. {rule}",
-                name=policy.path,
-                rule=_ingress_rule(cluster, policy, stage),
-            ).strip()
-    return tr("No policy blocks it.")
-
-
-def _ingress_rule(cluster: Cluster, policy: ObjectRef, stage: Stage) -> str:
-    """Return the description of the ingress rule behind an ACL; "" if its match does not show the rule's number."""
-    number = _RULE_NUMBER.search(stage.match)
-    if number is None:
-        return ""
-    rules = describe_rules(_policy(cluster, policy), "ingress")
-    index = int(number[1])
-    return rules[index] if index < len(rules) else ""
 
 
 class _CauseSearch(Struct, frozen=True):

@@ -6,11 +6,10 @@ from collections.abc import Iterator, Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.source import NETWORK_POLICIES
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.source import NETWORK_POLICIES, PODS, NotInSnapshotError
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.reach.roster import Roster
-from ko_tui.backend.paths.reach.selection import EndpointSelector, workload_key
 from ko_tui.i18n import N_, join, tr
 from ko_tui.util.bit_masks import merge_masks
 
@@ -28,6 +27,7 @@ _GROUPS = {  # of two with the same members, the earlier one is named
 }
 _GENERATED_LABELS = frozenset({"pod-template-hash", "controller-revision-hash", "pod-template-generation"})
 _MAX_EXCEPTIONS = 3
+_LABEL_CACHE_SECONDS = 60.0
 _Group = tuple[str, str, str]  # a key of _GROUPS, a name, and a namespace
 
 
@@ -37,9 +37,7 @@ class PeerNames:
     def __init__(self, cluster: Cluster, roster: Roster, subject: Endpoint | None = None) -> None:
         self._roster = roster
         self._own_node = subject.node if subject else ""
-        self._metadata: Mapping[tuple[str, str], KubeObject] = read_or(
-            {}, EndpointSelector(cluster).pod_metadata
-        )
+        self._metadata: Mapping[tuple[str, str], KubeObject] = read_or({}, _pod_metadata, cluster)
         self._policy_labels: set[str] = read_or(set(), _peer_labels, cluster)
         groups = merge_masks(
             (group, 1 << number)
@@ -101,6 +99,29 @@ class PeerNames:
             if (endpoint.kind, endpoint.name) == ("node", self._own_node)
             else endpoint.display_key
         )
+
+
+def workload_key(pod: Endpoint) -> str:
+    """Return ``NAMESPACE/WORKLOAD``; for a VM or a pod without a workload, with its own name."""
+    workload = "" if pod.kind == "vm" else pod.workload
+    return f"{pod.namespace}/{workload or pod.short_name}"
+
+
+def _pod_metadata(cluster: Cluster) -> Mapping[tuple[str, str], KubeObject]:
+    """Return the labels of all pods by namespace and name; none if the source has only OVN's databases."""
+
+    def read() -> dict[tuple[str, str], KubeObject]:
+        try:
+            pods = cluster.source.list(PODS).items
+        except NotInSnapshotError:
+            return {}
+        # Without spec and status, because a thousand whole pods take megabytes.
+        return {
+            (pod.namespace, pod.name): KubeObject(Metadata(pod.name, pod.namespace, labels=pod.labels))
+            for pod in pods
+        }
+
+    return cluster.cache.get("labels of pods", read, max_age=_LABEL_CACHE_SECONDS).value
 
 
 def _title(group: _Group) -> str:

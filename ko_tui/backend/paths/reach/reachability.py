@@ -132,16 +132,6 @@ class Reachability:
         self.surveys: dict[tuple[int, EndingFilter | None], Survey] = {}
         self._unread_receivers: dict[str, int] = {}  # for each destination, the nodes that were left out
 
-    def to(self, request: TraceRequest, *, is_source: EndpointFilter = any_endpoint) -> list[Reach]:
-        """Trace a request from every endpoint that ``is_source`` selects. The request's own source is ignored.
-
-        Sources that cannot connect come first. Raises as :meth:`sources` and :meth:`results` do.
-        """
-        destination = find_destination(self._cluster, check_request(request).destination, request.namespace)
-        return list(
-            replace(self.results(request, self.sources(destination, is_source), destination), checked=-1)
-        )
-
     def sources(self, destination: Endpoint, is_source: EndpointFilter = any_endpoint) -> int:
         """Return the mask of the selected senders, except the destination. Raises UsageError if it is empty.
 
@@ -218,7 +208,7 @@ class Reachability:
         return ends
 
     def confirm(self, request: TraceRequest, result: Reach) -> Reach:
-        """Return a result of :meth:`to`, as unknown if it connects to endpoints whose nodes were not queried."""
+        """Return a result as unknown if it connects to endpoints whose nodes were not queried."""
         count = self._unread_receivers.get(request.destination)
         if not count or not result.reached:
             return result

@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.paths.diagnosis.model import LOST_REPLY
 from ko_tui.i18n import Phrase
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.regex import regex
@@ -124,10 +123,6 @@ class Reach(Struct, frozen=True):
         """Return whether its cause is a policy or other object with the namespace and name of a pod or Service."""
         cause = self.cause
         return cause is not None and cause.kind not in ("Pod", "Service") and cause.path == endpoint.pod_key
-
-    def leaks(self, protocol: str) -> bool:
-        """Return whether data arrives although not every connection works. UDP needs no reply."""
-        return self.partly or (protocol == "udp" and self.key == LOST_REPLY)
 
 
 class NameSwap:
