@@ -170,7 +170,7 @@ QUERIES: dict[str, CommandEntry] = {
         },
         tools=(
             ToolSpec(
-                "What does an output or a log of OVN, Open vSwitch, Kube-OVN or a node mean? Next: whois.",
+                "What does an output or a log of OVN, Open vSwitch or Kube-OVN mean? Next: whois.",
                 parameters={"text": "file"},
                 as_text=True,
             ),

@@ -24,7 +24,6 @@ SERVER = StdioServerParameters(command=sys.executable, args=["-m", "ko_tui", ON_
 WEB = {"destination": "svc/default/web", "protocol": "tcp", "port": 80}
 EMPTY = {"source": "default/client", "destination": "svc/default/empty", "port": 80}
 LOG = "2026-01-12T06:26:04.213Z|00033|chassis|INFO|Need to specify an encap type and ip"
-ROUTE = "default via 10.16.0.1 dev eth0"
 # What an engineer asks, the call that answers it, and words of the answer. The first four are the saved model's faults.
 JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     "Why can server not reach api?": ("trace", API, "default/server has no label role"),
@@ -41,7 +40,7 @@ JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     "What is dropped?": ("drops", {}, "port_security"),
     "What does this log line mean?": (
         "explain",
-        {"text": f"{LOG}\n$ ip route\n{ROUTE}"},
+        {"text": LOG},
         "no tunnel address",
     ),
 }

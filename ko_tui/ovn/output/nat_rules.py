@@ -10,40 +10,13 @@ from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.util.regex import any_of, regex
+from ko_tui.util.regex import regex
 
 MAX_JUMPS = 20
 _RULE = regex(r"^ *(?:\[(?P<packets>\d+):\d+\] )?-A (?P<chain>\S+)(?P<words> .*)$")
 _OPTION = regex(r' (! )?(--?[\w-]+)((?: (?:"(?:[^"\\]|\\.)*"|[^\s!-]\S*))*)')
 _IGNORED = {"-m", "--comment", "--random-fully", "--random", "--persistent"}  # These are not conditions.
 _MODULES_AS_CONDITIONS = {("-m", "socket"), ("-m", "rpfilter"), ("-m", "connmark")}  # no option shows them
-NETWORK = any_of(r"!?(?:anywhere|[\da-f]*[.:][\da-f.:]+(?:/\d+)?)")
-# A row of iptables -L. The groups here and in RULE_WORDS are named after the options of iptables.
-LISTED_RULE = any_of(
-    r"(?:\d+ +)??(?:(?P<count>\d+[KMG]?) +\d+[KMG]? +)?(?P<j>[A-Z][\w-]+) +(?P<p>\w+) +(?:-- +)?"
-    rf"(?:(?P<i>\S+) +(?P<o>\S+) +)??(?P<s>{NETWORK}) +(?P<d>{NETWORK})(?P<rest>(?: .*)?)"
-)
-# What follows the columns of such a row, and the parts of a rule of nft.
-RULE_WORDS = any_of(
-    r"/\*.{0,300}?\*/",
-    r'\bcomment "[^"]*"',
-    r"\b(?:fully-)?random(?:-fully)?",
-    r"\bcounter(?: packets (?P<count>\d+) bytes \d+)?",
-    r"\bip6? saddr (?P<s>[\da-f@]\S*)",
-    r"\bip6? daddr (?P<d>[\da-f@]\S*)",
-    r"\b(?P<p>tcp|udp|sctp) (?:dpts?:|dport )(?P<dport>\w\S*)",
-    r"\bmeta l4proto (?P<l4proto>\w+)",
-    r"\bth dport (?P<th_dport>\w\S*)",
-    r"\b(?:jump|goto) (?P<jump>\S+)",
-    r"(?:reject-with|(?<=reject )with(?: icmp\w*| tcp)?(?: type)?) \S+",
-    r"(?<!status )(?<!\S)(?P<j>accept|return|drop|reject|masquerade|[sd]nat)(?: ip6?)?(?!\S)",
-    r"\bto[: ](?P<to>\S+)",
-)
-_LISTED = regex(f"{LISTED_RULE}$")
-_WORDS = regex(RULE_WORDS)
-_PROTOCOLS = {"1": "icmp", "6": "tcp", "17": "udp", "58": "icmp6", "132": "sctp"}
-_SYNONYMS = {"l4proto": "p", "th_dport": "dport"}
-_ANY = ("", "*", "0", "all", "any", "anywhere", "0.0.0.0/0", "::/0")
 
 
 class NatRule(Struct, frozen=True):
@@ -92,56 +65,6 @@ def _saved_rule(line: re.Match[str]) -> NatRule:
         is_goto="-g" in arguments,
         text=f"-A {line['chain']}{line['words']}",
     )
-
-
-def read_listed_rules(text: str) -> Iterator[NatRule]:
-    """Yield the rules that ``iptables -L`` or ``nft list`` prints. Conditions without an option have the key ""."""
-    chain = ""
-    for line in map(str.strip, text.splitlines()):
-        if line.lower().startswith("chain "):
-            chain = line.split()[1]
-        elif rule := _listed_rule(chain, line):
-            yield rule
-
-
-def _listed_rule(chain: str, line: str) -> NatRule | None:
-    """Return the rule on a line, or None if the line has no target."""
-    if row := _LISTED.match(line):
-        options = row.groupdict("")
-    elif line.startswith(("-", "[", "type ")):
-        return None
-    else:
-        options = {"rest": line}
-    rest = options.pop("rest")
-    rest = _WORDS.sub(lambda word: _take_options(word, options), rest)
-    target = options.pop("jump", "") or (options.pop("j") if row else options.pop("j", "").upper())
-    if not target:
-        return None
-    to = options.pop("to", "")
-    packets = _counter(options.pop("count", ""))
-    protocol = options.get("p", "")
-    options["p"] = _PROTOCOLS.get(protocol, protocol)
-    matches = {_option_name(name): value for name, value in options.items() if value not in _ANY}
-    return NatRule(chain, matches | {"": " ".join(rest.split())}, target, (to,), packets)
-
-
-def _take_options(word: re.Match[str], options: dict[str, str]) -> str:
-    """Move the values of a word to ``options``. Return what stays in the rule: a second condition on an address."""
-    values = {_SYNONYMS.get(name, name): value for name, value in word.groupdict().items() if value}
-    if values.keys() & options.keys() & {"s", "d"}:
-        return word[0]
-    options |= values
-    return ""
-
-
-def _option_name(name: str) -> str:
-    return f"-{name}" if len(name) == 1 else f"--{name}"
-
-
-def _counter(text: str) -> int:
-    """Return the value of a counter such as ``12K``; 0 for ""."""
-    scale = {"K": 10**3, "M": 10**6, "G": 10**9}.get(text[-1:], 1)
-    return int(text.rstrip("KMG") or "0") * scale
 
 
 def read_shared_rules(text: str) -> list[NatRule]:

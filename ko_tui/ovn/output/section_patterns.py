@@ -4,10 +4,10 @@ Source: the manual page of each tool, and recorded output.
 """
 
 from ko_tui.ovn.output.kubectl import AGE
-from ko_tui.ovn.output.nat_rules import LISTED_RULE
 from ko_tui.util.regex import any_of
 
 ADDRESS = any_of(r"[\da-fA-F.:]+(?:/\d+)?")
+NETWORK = any_of(r"!?(?:anywhere|[\da-f]*[.:][\da-f.:]+(?:/\d+)?)")
 UUID = any_of(r"[\da-f]{8}-[\da-f-]{27}")
 # The last character of a prompt.
 SIGN = any_of(r"[#$%>\u276f\u00bb\u279c\u25b6]")
@@ -106,7 +106,7 @@ LISTS = {
         r"(?:\[\d+:\d+\] )?-[APN] \S+.*",
         r"Chain \S+ \(.*",
         r"(?:num +)?(?:pkts +bytes +)?target +prot .*",
-        rf"{LISTED_RULE}",
+        rf"(?:\d+[KMG]? +){{0,3}}[A-Z][\w-]+ +\w+ +(?:-- +)?(?:\S+ +\S+ +)??{NETWORK} +{NETWORK}(?: .*)?",
     ),
     "neighbours": any_of(rf"{ADDRESS} dev \S+ +(?:lladdr \S+ )?(?:\w+ +)*[A-Z]{{4,}} *"),
     "host_routes": any_of(

@@ -14,7 +14,7 @@ from ko_tui.ovn.output import section_patterns as patterns
 from ko_tui.util.regex import named_groups, regex
 
 SectionKind = str
-"""``trace``, ``ofproto``, ``flows``, ``openflow``, one of ``STATES``, or "" for any other text."""
+"""``trace``, ``ofproto``, ``flows``, ``openflow``, one of ``STATES`` or ``UNSUPPORTED``, or "" for any other text."""
 
 _PROMPT = regex(rf"{patterns.PROMPT}(?P<command>\S.*)$")
 LOOKUP = regex(f"^{patterns.LOOKUP}", re.MULTILINE)
@@ -45,7 +45,22 @@ LOG_LINE = regex(
 _TREES = {  # the first line of an object in them; others follow
     "log": rf".{{0,160}}?(?:{_DAEMON}|{_KLOG}|\] {_KERNEL}|kernel: {_KERNEL}).*"
 }
-STATES = frozenset((*_LISTS, *_TREES, *patterns.TREES)) - {"records", "datapath"}
+UNSUPPORTED = frozenset(
+    {
+        "devices",
+        "host_routes",
+        "host_rules",
+        "neighbours",
+        "iptables",
+        "nft",
+        "packets",
+        "ping",
+        "table",
+        "manifests",
+    }
+)
+"""Kinds that are not explained. They are recognized so that they do not pass as part of the output above them."""
+STATES = frozenset((*_LISTS, *_TREES, *patterns.TREES)) - UNSUPPORTED - {"records", "datapath"}
 """Kinds that are certain from the form of their lines. Records are not: they may be logical flows."""
 _ALL = (
     *named_groups(_LISTS),

@@ -37,7 +37,8 @@ def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterato
                 tr(
                     "The input format was not recognized. ko-tui explain reads traces, flows, lists and logs "
                     "of Kube-OVN, "
-                    "OVN and Open vSwitch, log folders, and the output of kubectl, tcpdump, ping, conntrack, "
-                    "iptables, nft and ip; --match and --action take a single expression."
+                    "OVN and Open vSwitch, log folders, Kubernetes events, errors and the output of conntrack; "
+                    "--match and --action take a single expression. "
+                    "For other output, run ko-tui status or ko-tui why POD on the cluster."
                 )
             )

@@ -49,8 +49,10 @@ def explanation_lines(result: ExplainResult, width: int) -> list[Line]:
 
 
 def skipped_notes(result: ExplainResult) -> list[str]:
-    """Return a sentence for each part of the text that could not be read."""
-    return [finding.title for finding in result.findings if finding.key == SKIPPED]
+    """Return a sentence for each part of the text that could not be read, then what to do."""
+    skipped = [finding for finding in result.findings if finding.key == SKIPPED]
+    steps = dict.fromkeys(finding.next_step for finding in skipped if finding.next_step)
+    return [*(finding.title for finding in skipped), *steps]
 
 
 def section_lines(result: ExplainResult, width: int, *, everything: bool = False) -> Iterator[Line]:

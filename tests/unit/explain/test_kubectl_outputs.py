@@ -36,17 +36,6 @@ def test_a_recreated_sandbox_is_reported_after_its_cause() -> None:
     assert "10.1.0.1" in first and "container runtime" in second
 
 
-@pytest.mark.parametrize(
-    ("status", "node", "count"), [("Running", "n2", 1), ("Running", "n1", 0), ("Completed", "n2", 0)]
-)
-@pytest.mark.parametrize("address", ["172.17.0.5", "10.16.0.5"])
-def test_an_address_in_use_on_two_nodes(status: str, node: str, count: int, address: str) -> None:
-    state = explained(
-        f"web  1/1  Running  0  5m  {address}  n1\napi  1/1  {status}  0  5m  {address}  {node}\n"
-    )
-    assert ["Docker" in problem for problem in state.problems] == [address == "172.17.0.5"] * count
-
-
 def test_described_objects_have_their_own_annotations_and_readiness() -> None:
     state = explained(
         "Name:  web\nNamespace:  shop\nAnnotations:  ovn.kubernetes.io/ip_address: 10.16.0.5\n\n"
@@ -54,11 +43,6 @@ def test_described_objects_have_their_own_annotations_and_readiness() -> None:
     )
     assert state.rows[:2] == ["web: ovn.kubernetes.io/ip_address 10.16.0.5", "api"]
     assert state.problems == ["api: not ready"]
-
-
-@pytest.mark.parametrize("field", ["error: pool-7 is gone", "err: {message: pool-7 is gone}"])
-def test_an_error_in_a_status_is_reported(field: str) -> None:
-    assert "pool-7" in explained(f"apiVersion: v1\nkind: Eip\nstatus:\n  {field}\n").problems[0]
 
 
 def test_wrong_address_counters_lead_to_the_ip_objects() -> None:

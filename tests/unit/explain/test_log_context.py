@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.commands.explain.manifest_traffic import describe_traffic
 from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.clues import line_clue, sentences, text_clues
 from ko_tui.ovn.explain.log_summary import explain_log
@@ -142,10 +141,3 @@ def test_the_origin_of_a_message_is_not_guessed(line: str) -> None:
 def test_an_event_has_the_count_of_kubectl() -> None:
     text = "Warning  BackOff  3m (x108 over 23m)  kubelet  Back-off\nNormal  Pulled  2m  kubelet  Pulled"
     assert [event.count for event in parse_events(text)] == [108, 1]
-
-
-@pytest.mark.parametrize(("network", "has_gateway"), [("10.0.0.0/30", True), ("10.0.0.4/30", False)])
-def test_an_acl_that_drops_the_gateway(network: str, has_gateway: bool) -> None:
-    acl = {"direction": "to-lport", "priority": 1005, "action": "drop", "match": f"ip4.dst == {network}"}
-    lines = describe_traffic({"kind": "Subnet", "spec": {"gateway": "10.0.0.1", "acls": [acl]}})
-    assert ("10.0.0.1" in lines[-1]) is has_gateway

@@ -108,11 +108,6 @@ def test_what_weakens_the_verdict_is_told(explain: Explain, name: str, note: str
         ("static-route-records", ("to 10.70.0.0/16: next hop 169.254.101.2",)),
         ("port-with-the-routers-mac", ("0a:00:00:00:00:01 on switch net-a: ports vip-a",)),
         ("conntrack-in-the-nat-gateway", ("10.60.0.2 -> 198.51.100.7 is not translated",)),
-        ("nat-table-without-snat", ("No SNAT rule",)),
-        (
-            "nat-table-of-a-gateway",
-            ("10.60.0.7:8080", "10.60.0.0/25 to any: the source becomes 203.0.113.11"),
-        ),
     ],
 )
 def test_what_people_paste_is_told(explain: Explain, name: str, lines: Sequence[str]) -> None:
@@ -123,25 +118,6 @@ def test_what_people_paste_is_told(explain: Explain, name: str, lines: Sequence[
 @pytest.mark.parametrize(
     ("name", "told", "untold"),
     [
-        ("nat-listing-with-legacy-warning", "iptables-legacy has rules too", "No SNAT"),
-        ("nat-listing-of-a-node", "(match-set ovn40subnets-nat src ! match-set ovn40subnets dst)", "RETURN"),
-        (
-            "nat-counters-by-grep",
-            "port 80 from any to 203.0.113.3: the destination becomes 10.60.0.2:80",
-            "dpt",
-        ),
-        ("indented-nat-table", "Other sources are not translated", "```"),
-        (
-            "nat-table-of-a-node",
-            "port 53 from any to 10.96.0.10: the destination becomes 10.16.0.5:53",
-            "comment",
-        ),
-        ("route-n", "default: next hop 10.60.0.1 on eth0", "No default"),
-        (
-            "ovn0-with-another-mac",
-            "100.64.0.2 to MAC 0a:00:00:00:00:f8, but ovn0 has a different one",
-            "is down",
-        ),
         ("policy-records", "30000: if ip4.dst == 192.0.2.53, send to 100.64.0.2", "Records"),
         ("policies-without-heading", "Routing policies: 2.", "==="),
         ("policies-with-comments", "Routing policies: 3.", "=== 3."),
@@ -172,39 +148,15 @@ def words(text: str) -> str:
     return "\n".join(map(plain, explanation_lines(explain_text(text), 80)))
 
 
-GATEWAY = (PASTED / "nat-table-of-a-gateway.txt").read_text()
+ROUTES = "IPv4 Routes\n  0.0.0.0/0  100.64.0.1 dst-ip\n"
 TRACKED = (PASTED / "conntrack-in-the-nat-gateway.txt").read_text()
-GATEWAY_ROUTES = "default via 203.0.113.1 dev net1\n{} dev eth0 proto kernel scope link\n"
 FLOW = " cookie=0x0, duration=1s, table=0, n_packets=0, n_bytes=0, priority=0 actions=drop\n"
 
 
 @pytest.mark.parametrize(
     ("text", "told", "untold"),
     [
-        (GATEWAY + GATEWAY_ROUTES.format("10.61.0.0/16"), "No SNAT rule for 10.61.0.0/16:", "only for"),
-        (
-            GATEWAY + GATEWAY_ROUTES.format("10.60.0.0/24"),
-            "10.60.0.0/24, only for 10.60.0.0/25",
-            "No default",
-        ),
-        (GATEWAY + GATEWAY_ROUTES.format("10.60.0.0/26"), "next hop 203.0.113.1", "No SNAT"),
-        ("$ ip route | grep ovn0\n10.16.0.0/16 via 100.64.0.1 dev ovn0\n", "on ovn0", "No default"),
-        (
-            "*mangle\n:POSTROUTING ACCEPT [0:0]\n:FORWARD DROP [0:0]\nCOMMIT\n",
-            "chain FORWARD: packets",
-            "SNAT",
-        ),
-        (
-            "default proto static\n\tnexthop via 10.0.0.1 dev a\n\tnexthop via 10.0.0.2 dev b\n",
-            "1, 10.0.0.2",
-            "No",
-        ),
         ("IPv4 Routes\n  10.16.0.5  100.64.0.2 src-ip\n", "from 10.16.0.5", "No default"),
-        (
-            "table ip n {\n chain p {\n  ip saddr 10.6.0.0/16 snat to 192.0.2.1\n }\n}\n",
-            "becomes 192.0.2.1",
-            "NAT rules",
-        ),
         (TRACKED.replace("mark=0", "mark=1"), "conntrack -D -s 10.60.0.2", "An ACL blocks"),
         (TRACKED.replace("mark=0", "mark=0 zone=7"), "(zone 7)", "zone 0"),
         (TRACKED.replace("10.60.0.2", "`id`"), "-s '`id`'", "-s `id`"),
@@ -220,8 +172,8 @@ FLOW = " cookie=0x0, duration=1s, table=0, n_packets=0, n_bytes=0, priority=0 ac
             "table",
         ),
         (FLOW + "and then the pod lost its network\n", "then drop\n", "dropand"),
-        (TRACKED + "1c1\n<" + FLOW + "---\n>" + FLOW + GATEWAY, "Tracked connections", "Not explained"),
-        ("1c1\n<" + FLOW + "---\n>" + FLOW + GATEWAY, "becomes 10.60.0.7:8080", "Not explained"),
+        (TRACKED + "1c1\n<" + FLOW + "---\n>" + FLOW + ROUTES, "Tracked connections", "Not explained"),
+        ("1c1\n<" + FLOW + "---\n>" + FLOW + ROUTES, "next hop 100.64.0.1", "Not explained"),
     ],
     ids=lambda value: value[:20],
 )
@@ -248,45 +200,6 @@ def test_a_cluster_gives_its_names_and_its_release(
     out = capsys.readouterr().out
     named = ("table 46  ls_out_acl", "NetworkPolicy prod/np1", "Node kube-ovn-worker2", "Pod default/web-0")
     assert [name for name in named if name not in out] == []
-
-
-HOST = """\
-root@node-1:~# ip a
-3: ovn0: <BROADCAST,MULTICAST> mtu 1400 qdisc noop state DOWN
-    inet 100.64.0.2/16 scope global ovn0
-root@node-1:~# ip route
-10.16.0.0/16 via 100.64.0.1 dev ovn0
-unreachable 10.9.0.0/16
-root@node-1:~# ip neigh
-100.64.0.1 dev ovn0  FAILED
-172.18.0.1 dev eth0 lladdr 02:42:ac:12:00:01 REACHABLE
-root@node-1:~# ip rule
-32766:\tfrom all lookup main
-root@node-1:~# nft list ruleset
-table ip x {
-\tchain f {
-\t\tip saddr 10.1.1.1 counter packets 12 bytes 600 drop
-\t}
-}
-"""
-
-
-def test_the_tools_of_a_node_are_explained(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    monkeypatch.setenv("LANG", "C")
-    (tmp_path / "node.txt").write_text(HOST)
-    assert main(["explain", str(tmp_path / "node.txt")]) == 0
-    out = capsys.readouterr().out
-    for line in (
-        "Device ovn0 is down.",
-        "No default route.",
-        "10.9.0.0/16: refused",
-        "100.64.0.1 does not reply to ARP or neighbour discovery on ovn0.",
-        "32766: from all: table main",
-        "from 10.1.1.1 to any: dropped; packets: 12",
-    ):
-        assert line in out
 
 
 PROMPTS = (

@@ -1,4 +1,4 @@
-"""``ko-tui explain`` on what bug reports contain: kubectl's output, captures, firewalls and error chains."""
+"""``ko-tui explain`` on what bug reports contain: events, logs and error chains."""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.commands.explain.text import explain_text
+from ko_tui.backend.commands.explain.log_bundle import explain_log_bundle
+from ko_tui.backend.commands.explain.text import SKIPPED, explain_text
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 from tests.support.folders import FIXTURES
@@ -36,10 +37,7 @@ def test_an_excerpt_is_explained(patterns: str, text: str) -> None:
     ("name", "patterns"),
     [
         ("events-with-the-reason", "no free.*shop/cart-5"),
-        ("arp-in-tcpdump", "203.0.113.254 .*0a:00:00:00:00:01, 0a:00:00:00:00:77"),
         ("two-lists", "172.16.0.100:80.*NAT rules: 1"),
-        ("kube-proxy-nftables", "10.96.1.2: rejected.*port 443 from any to 10.96.0.1 ~ from any to any"),
-        ("kube-proxy-iptables", "port 30053 from any to any local address ~ to any:|--rsource"),
     ],
 )
 def test_a_whole_output_is_explained(name: str, patterns: str) -> None:
@@ -50,11 +48,6 @@ def test_a_list_directly_below_a_wide_list_is_kept() -> None:
     check("NAT rules: 1", re.sub(r"\$ .*\n", "", (FIXTURES / "pasted" / "two-lists.txt").read_text()))
 
 
-@pytest.mark.parametrize("path", sorted((FIXTURES / "tcpdump_text").iterdir()), ids=lambda path: path.stem)
-def test_the_options_of_tcpdump_do_not_change_the_result(path: Path) -> None:
-    check("handshake completed.*1 of 1 echo ~ ===|not understood|no reply", path.read_text())
-
-
 def test_the_end_of_a_long_error_is_read() -> None:
     check(
         "/run/a: permission denied.*lacks permission",
@@ -62,13 +55,41 @@ def test_the_end_of_a_long_error_is_read() -> None:
     )
 
 
-def test_jumps_that_multiply_or_loop_are_limited() -> None:
-    jumps = [f"-A C{n} -i e{n}{side} -j C{(n + 1) % 18}" for n in range(18) for side in "ab"]
-    check("more jumps than are shown", "\n".join([*jumps, "-A C0 -j DROP"]))
-
-
 @pytest.mark.parametrize(
     "text", ["I tried again and it failed to start", "NAME   COLOR\na      red", "apiVersion: ["]
 )
 def test_other_text_is_not_explained(text: str) -> None:
     assert not explain_text(text).ok
+
+
+UNSUPPORTED = {
+    "devices": "3: ovn0: <BROADCAST,MULTICAST> mtu 1400 qdisc noop state DOWN\n    inet 100.64.0.2/16 scope global\n",
+    "host_routes": "10.16.0.0/16 via 100.64.0.1 dev ovn0\n",
+    "host_rules": "32766:\tfrom all lookup main\n",
+    "neighbours": "100.64.0.1 dev ovn0  FAILED\n",
+    "iptables": "Chain FORWARD (policy DROP)\n 12 600 DROP  all  --  *  *  10.1.1.1  0.0.0.0/0\n",
+    "nft": "table ip x {\n chain f {\n  ip saddr 10.1.1.1 drop\n }\n}\n",
+    "packets": "10:00:00.000000 ARP, Request who-has 192.0.2.7 tell 192.0.2.1, length 28\n",
+    "ping": "5 packets transmitted, 0 packets received, 100% packet loss\n",
+    "table": "NAME   READY   STATUS   RESTARTS   AGE\nkube-ovn-cni-a   0/1   CrashLoopBackOff   6   16h\n",
+    "manifests": "apiVersion: v1\nkind: Pod\nmetadata:\n  annotations:\n    ovn.kubernetes.io/logical_switch: a\n",
+}
+HEALTHY_LOG = "I0101 10:00:00.000000 7 controller.go:9] Started workers\n"
+
+
+@pytest.mark.parametrize("kind", UNSUPPORTED)
+@pytest.mark.parametrize(("above", "below"), [("", ""), (HEALTHY_LOG, ""), ("", HEALTHY_LOG)], ids=range(3))
+def test_an_unsupported_output_is_reported(kind: str, above: str, below: str) -> None:
+    text = above + UNSUPPORTED[kind] + below
+    result = explain_text(text)
+    assert [(finding.key, finding.facts["kind"]) for finding in result.findings] == [(SKIPPED, kind)]
+    assert len(result.sections) == bool(above or below)
+    assert "ko-tui status" in explained(text)
+
+
+def test_unsupported_outputs_in_a_log_bundle_are_reported(tmp_path: Path) -> None:
+    for name, text in {**UNSUPPORTED, "controller": HEALTHY_LOG}.items():
+        (tmp_path / f"{name}.log").write_text(text)
+    (finding,) = explain_log_bundle(tmp_path).findings
+    assert finding.key == SKIPPED
+    assert str(len(UNSUPPORTED)) in finding.title and "ko-tui status" in finding.title

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.explain.log_files import READ_ERRORS, BundledFile, list_files
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.backend.commands.explain.text import SKIPPED
+from ko_tui.backend.commands.explain.text import CHECK_CLUSTER, SKIPPED
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.log_summary import explain_messages
 from ko_tui.ovn.explain.log_waits import StartupWaits, Wait
 from ko_tui.ovn.explain.logs import LogMessage, parse_messages, seconds_of
@@ -121,11 +121,12 @@ class _Bundle:
 
     def _limits(self) -> Iterator[str]:
         if self._skipped:
-            yield tr(
+            files = tr(
                 "Files not explained, as they are not logs of a known format: {count} ({names})",
                 count=len(self._skipped),
                 names=first_names(self._skipped),
             )
+            yield join(". ", (files, tr(CHECK_CLUSTER)))
         if len({bool(_DATED.match(message.first)) for _, message in self._firsts if message.first}) > 1:
             yield tr("Kube-OVN logs in local time and OVN in UTC. The order assumes that the nodes use UTC.")
 

@@ -27,8 +27,8 @@ PART_BYTES = 2_000_000  # of a file that are read at a time
 
 class Explain(Query[ExplainResult], frozen=True):
     """Explain a table, register, field or action of OVN; with --context or a snapshot, for that cluster's release.
-    Also explains traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch, and the output of kubectl, tcpdump,
-    ping, conntrack, iptables, nft and ip. Works offline."""
+    Also explains traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch, Kubernetes events, errors,
+    and the output of conntrack. Works offline."""
 
     file: Annotated[
         str,

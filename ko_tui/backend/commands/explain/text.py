@@ -8,19 +8,17 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.explain import openflow
-from ko_tui.backend.commands.explain.manifest_traffic import describe_traffic
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection, OutputKind, SectionContent
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.clues import text_clues
 from ko_tui.ovn.explain.flow import explain_lines
 from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.openflow_release import guess_release
-from ko_tui.ovn.explain.state.contradictions import find_contradictions
 from ko_tui.ovn.explain.state.fragments import explain_fragment
 from ko_tui.ovn.explain.state.outputs import explain_state, kind_of_free_text, quotes_message
 from ko_tui.ovn.explain.trace import explain_trace
@@ -28,13 +26,23 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output import ofproto_trace, ovn_trace
 from ko_tui.ovn.output.ofproto_trace import OfTrace, OfVerdict
 from ko_tui.ovn.output.pasted import as_printed
-from ko_tui.ovn.output.sections import LOOKUP, NOISE, STATES, Section, diff_sides, sections, whole_log
+from ko_tui.ovn.output.sections import (
+    LOOKUP,
+    NOISE,
+    STATES,
+    UNSUPPORTED,
+    Section,
+    diff_sides,
+    sections,
+    whole_log,
+)
 from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import OvnVersion
 
 DISAGREEMENT = "explain.disagreement"
 SKIPPED = "explain.skipped"
+CHECK_CLUSTER = N_("To check nodes and objects, run ko-tui status or ko-tui why POD.")
 LONG_LOG = 1_000_000  # characters from which a log is not searched for other outputs
 _FLOW_LINE = "), action=("  # in each flow of lflow-list
 _MAX_QUOTED = 60  # characters of a line that cannot be explained
@@ -61,7 +69,6 @@ def explain_text(text: str, context: ExplainContext | None = None, command: str 
     if is_diff and context.version is None:
         context = replace(context, version=_common_release(outputs))
     explained: list[ExplainedSection] = []
-    sources: list[Section] = []
     skipped: list[Finding] = []
     for kind, output in outputs:
         section = replace(output, command=output.command or command)
@@ -69,17 +76,19 @@ def explain_text(text: str, context: ExplainContext | None = None, command: str 
         skipped += _skipped_text(kind, section, content)
         if kind and content:
             explained.append(ExplainedSection(kind, content, section.command))
-            sources.append(section)
     if not explained:
         return _nothing_explained(text, skipped)
-    findings = [*_disagreements(explained, sources), *skipped]
+    findings = [Finding(Severity.CRITICAL, DISAGREEMENT, title) for title in _trace_disagreements(explained)]
+    findings += skipped
     return ExplainResult(
         ok=True, findings=findings, sections=explained, is_diff=is_diff, objects=context.objects
     )
 
 
 def _nothing_explained(text: str, skipped: Sequence[Finding]) -> ExplainResult:
-    """Return the result for a text without a known output. Only incomplete flows are worth a finding then."""
+    """Return the result for a text without a known output. Text of no known kind needs no finding then."""
+    if any("kind" in finding.facts for finding in skipped):
+        return ExplainResult(ok=False, findings=skipped)
     if commands := explain_fragment(text):  # the lines of a traced script look like prompts
         return ExplainResult(ok=True, sections=[ExplainedSection("state", commands)])
     return ExplainResult(ok=False, findings=[finding for finding in skipped if "count" in finding.facts])
@@ -124,6 +133,8 @@ def _has_known_lines(text: str) -> bool:
 def kind_of(section: Section) -> OutputKind | None:
     """Return the kind of an output, or None."""
     text = section.text
+    if section.kind in UNSUPPORTED:
+        return None
     if section.kind in STATES:
         return "state"
     if (_FLOW_LINE in text and "table=" in text) or holds_records(text):
@@ -162,7 +173,7 @@ def _explain_output(
         case "flows":
             return _explain_flows(section.text, context.version)
         case "state":
-            return explain_state(section.text, section.kind, section.command, describe_traffic)
+            return explain_state(section.text, section.kind, section.command)
         case "openflow":
             return openflow.explain_dump(section, context.version)
         case "ofproto":
@@ -192,14 +203,10 @@ def _skipped_text(kind: OutputKind | None, section: Section, content: SectionCon
         return []
     line = NOISE.sub("", section.text).strip().partition("\n")[0][:_MAX_QUOTED]
     title = tr("Not explained: {line!r} ...", line=line)
+    if section.kind in UNSUPPORTED:
+        facts = {"line": line, "kind": section.kind}
+        return [Finding(Severity.UNKNOWN, SKIPPED, title, next_step=tr(CHECK_CLUSTER), facts=facts)]
     return [Finding(Severity.UNKNOWN, SKIPPED, title, facts={"line": line})] if line else []
-
-
-def _disagreements(explained: Sequence[ExplainedSection], sources: Sequence[Section]) -> list[Finding]:
-    if len(explained) < 2:
-        return []
-    sentences = [*find_contradictions(sources), *_trace_disagreements(explained)]
-    return [Finding(Severity.CRITICAL, DISAGREEMENT, sentence) for sentence in sentences]
 
 
 def _trace_disagreements(explained: Sequence[ExplainedSection]) -> Iterator[str]:

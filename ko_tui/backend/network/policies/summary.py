@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 from ko_tui.backend.network.policies.explanations import describe_group_rule
 from ko_tui.backend.network.policies.peers import (
     GroupMembers,
-    Pods,
     describe_peer,
     describe_pods,
 )
@@ -15,11 +12,6 @@ from ko_tui.backend.network.policies.policy import SIDES, Action, Policy, Rule
 from ko_tui.i18n import N_, tr
 
 _RULES = {"ingress": N_("{ports} from {peers}"), "egress": N_("{ports} to {peers}")}
-_ACTIONS = {
-    Action.ALLOW: N_("It allows {traffic}."),
-    Action.DENY: N_("It denies {traffic}."),
-    Action.PASS: N_("It passes {traffic} to the next tier."),
-}
 _BLOCKED = {"ingress": N_("no ingress"), "egress": N_("no egress")}
 
 
@@ -52,17 +44,3 @@ def describe_traffic(policy: Policy, rule: Rule) -> str:
     return (
         describe_group_rule(rule) if policy.kind == "SecurityGroup" else rule.describe(_RULES[rule.direction])
     )
-
-
-def describe_policy(policy: Policy) -> Iterator[str]:
-    """Yield a line for the pods that a policy selects, and one for each rule."""
-    if isinstance(policy.subject, Pods):
-        yield tr("It selects {pods}.", pods=describe_peer(policy.subject))
-    for direction in SIDES:
-        rules = policy.rules(direction)
-        for rule in rules:
-            yield tr(_ACTIONS[rule.action], traffic=describe_traffic(policy, rule))
-        if not rules and policy.isolates(direction):
-            yield tr(
-                "{direction} is denied, unless another policy allows it.", direction=direction.capitalize()
-            )

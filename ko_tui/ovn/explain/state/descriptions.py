@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.state.manifests import SETTING
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.util.regex import regex
 
 HEADING = regex(r"(?m)^ *+Name: +(\S+) *$(?=\n *+(?:Namespace|Roles|Labels):)")
 _ANNOTATION = regex(r"(?m)^ *+(?:Annotations: +)?([\w.-]+/\w+): (\S+) *$")
+_SETTING = regex(r".*\.kubernetes\.io/(?:logical_switch|ip_address|ip_pool|security_groups)|.*/networks")
 _FIELD = regex(r"(?m)^(Node|IP): *+(\S*)$")
 _PHASE = regex(r"(?m)^ *+Status: +(Pending|Failed|Terminating)\b")
 _NOT_READY = regex(r"(?m)^ ++Ready:? +(?:[Ff]alse|Unknown)\b")
@@ -52,5 +52,5 @@ def _pending_step(text: str) -> str:
 
 
 def _describe(name: str, text: str) -> str:
-    settings = (f"{key} {value}" for key, value in _ANNOTATION.findall(text) if SETTING.fullmatch(key))
+    settings = (f"{key} {value}" for key, value in _ANNOTATION.findall(text) if _SETTING.fullmatch(key))
     return join(": ", filter(None, (name, ", ".join(settings))))

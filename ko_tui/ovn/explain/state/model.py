@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, ClassVar
+from typing import ClassVar
 
 from msgspec import Struct, field
-
-ObjectDescriber = Callable[[dict[str, Any]], list[str]]
-"""Returns sentences about the fields of a pasted Kubernetes object."""
 
 
 class ToolOutput(Struct, frozen=True):
@@ -17,7 +13,6 @@ class ToolOutput(Struct, frozen=True):
     text: str
     is_partial: bool = False
     command: str = ""
-    describe_object: ObjectDescriber | None = None
 
 
 class ExplainedState(Struct, frozen=True):

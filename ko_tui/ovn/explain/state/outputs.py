@@ -19,24 +19,17 @@ from ko_tui.ovn.explain.state import (
     counters,
     descriptions,
     events,
-    firewall,
-    kernel,
     kubernetes_events,
     load_balancers,
-    manifests,
-    packets,
-    ping,
     raft,
     records,
     routers,
     show,
     switches,
-    tables,
 )
 from ko_tui.ovn.explain.state.fragments import explain_fragment, with_known_lines
-from ko_tui.ovn.explain.state.model import ExplainedState, ObjectDescriber, ToolOutput
+from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.output.sections import sections
-from ko_tui.util.regex import regex
 
 EXPLAINERS: dict[str, Callable[[ToolOutput], ExplainedState | None]] = {
     "acls": switches.explain_acls,
@@ -47,42 +40,29 @@ EXPLAINERS: dict[str, Callable[[ToolOutput], ExplainedState | None]] = {
     "ct_state": conntrack.explain_ct_state,
     "datapaths": counters.explain_datapaths,
     "descriptions": descriptions.explain_descriptions,
-    "devices": kernel.explain_devices,
     "events": kubernetes_events.explain_events,
     "groups": load_balancers.explain_groups,
-    "host_routes": kernel.explain_kernel_routes,
-    "host_rules": kernel.explain_routing_rules,
-    "iptables": firewall.explain_firewall,
     "load_balancers": load_balancers.explain_load_balancers,
     "log": events.explain_pasted_log,
-    "manifests": manifests.explain_manifests,
     "nat": routers.explain_nat,
     "nb_show": show.explain_northbound,
-    "neighbours": kernel.explain_neighbours,
-    "nft": firewall.explain_firewall,
     "ovs_show": show.explain_vswitch,
-    "packets": packets.explain_packets,
-    "ping": ping.explain_ping,
     "policies": routers.explain_policies,
     "qos": switches.explain_qos,
     "records": records.explain_records,
     "routes": routers.explain_static_routes,
     "sb_show": show.explain_southbound,
-    "table": tables.explain_table,
 }
 MAX_SEARCHED = 50_000  # characters at the end of a text of no known kind
-_WITH_KNOWN_LINES = ("descriptions", "devices", "host_routes", "manifests", "records", "table")
-_INVENTORIES = ("devices", "host_routes", "nb_show", "ovs_show", "sb_show", "table")
-_FILTERED_COMMAND = regex(r"\||-t +(?!nat)|\b(?:table|dev|get|to) |-6 ")
+_WITH_KNOWN_LINES = ("descriptions", "records")
+_INVENTORIES = ("nb_show", "ovs_show", "sb_show")
 
 
-def explain_state(
-    text: str, kind: str = "", command: str = "", describe_object: ObjectDescriber | None = None
-) -> ExplainedState | None:
+def explain_state(text: str, kind: str = "", command: str = "") -> ExplainedState | None:
     """Explain one output. Return None if its kind is unknown, or if it has no rows.
 
     ``kind`` is a key of ``EXPLAINERS``; without one it is detected. ``command`` is the command that printed the text:
-    if it filters the output, a missing row is not reported. ``describe_object`` adds details to each object in YAML.
+    if it filters the output, a missing row is not reported.
     """
     if kind not in EXPLAINERS:
         kinds = (section.kind for section in sections(text) if section.kind in EXPLAINERS)
@@ -91,9 +71,8 @@ def explain_state(
         return explain_fragment(text)
     output = ToolOutput(
         text if kind == "log" else dedent(text),
-        is_partial=bool(_FILTERED_COMMAND.search(command)),
+        is_partial="|" in command,
         command=command,
-        describe_object=describe_object,
     )
     explained = EXPLAINERS[kind](output)
     return explain_fragment(text) if explained is None else _completed(explained, kind, text)
