@@ -2,5 +2,5 @@
 
 __version__ = "0.2.0"
 
-JSON_SCHEMA = 4
+JSON_SCHEMA = 5
 """The value of ``schema`` in JSON. It grows when a key is removed or changes its meaning."""

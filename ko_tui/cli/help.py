@@ -15,7 +15,7 @@ _BRIEF_GROUPS = (Group.KUBECTL_KO, Group.ADMINISTRATION)
 
 EXIT_STATUSES = {
     "0": N_("Yes: healthy, delivered, found, unchanged, or done."),
-    "1": N_("No: a problem, a dropped packet, a failed test, no owner, or a change."),
+    "1": N_("No: a problem, a dropped packet, no owner, or a change."),
     "2": N_("Usage error: an invalid argument, a name that does not exist, or a refused command."),
     "3": N_("Unknown: too little could be read for an answer, or a tool failed in a pod."),
     "70": N_("A bug in ko-tui. Please report it."),

@@ -10,7 +10,7 @@ from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, ExplainedTra
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
 
-SCHEMA = 2
+SCHEMA = 3
 """It grows when a key is removed or changes its meaning, but not when one is added."""
 
 
