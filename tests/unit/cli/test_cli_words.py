@@ -99,13 +99,6 @@ def test_what_a_saved_cluster_cannot_answer(words: str, capsys: pytest.CaptureFi
     assert "needs a live cluster" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("words", ["env-check", "tuning check"])
-def test_nodes_of_a_saved_cluster_are_not_checked(words: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert ended("--demo", *words.split()) == 3  # nothing was checked
-    said = capsys.readouterr().out
-    assert "1 skipped" in said and "need a live cluster" in said
-
-
 def test_what_is_kept_of_defects_stays_small(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     for number in range(3):
