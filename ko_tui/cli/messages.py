@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import sys
 import threading
@@ -30,9 +31,13 @@ def note(text: str) -> None:
 
 
 def detail(text: str) -> None:
-    """Print a message without the name of the program."""
-    with _without_progress():
-        print(visible(text), file=sys.stderr, flush=True)
+    """Print a message without the name of the program. A closed terminal must not stop a cleanup."""
+    try:
+        with _without_progress():
+            print(visible(text), file=sys.stderr, flush=True)
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
 
 
 def report(error: KoError) -> None:
