@@ -53,16 +53,13 @@ class Settings(SimpleNamespace):
     start: Annotated[
         str,
         "The screen that opens at startup.",
-        "status pods trace pipeline reach map drops openflow console capture operations",
+        "status pods trace pipeline reach map drops openflow console capture",
     ] = "pods"
     clipboard: Annotated[
         str,
         "Where y copies to, besides a file. auto: tmux, or else the terminal. osc52: the terminal.",
         "auto osc52 file",
     ] = "auto"
-    network_tests: Annotated[
-        str, "File of connectivity tests that the status screen checks; ko-tui test --write FILE makes one."
-    ] = ""
     pod_columns: Annotated[
         str,
         "Columns of the pod list, such as KIND,NAME,IP,NODE. Empty: as many as fit. Press C to choose.",

@@ -170,7 +170,7 @@ QUERIES: dict[str, CommandEntry] = {
         },
         tools=(
             ToolSpec(
-                "What does an output or a log of OVN, Open vSwitch, Kube-OVN or a node mean? Next: whois.",
+                "What does an output or a log of OVN, Open vSwitch or Kube-OVN mean? Next: whois.",
                 parameters={"text": "file"},
                 as_text=True,
             ),
@@ -273,17 +273,6 @@ QUERIES: dict[str, CommandEntry] = {
                 as_text=True,
             ),
         ),
-    ),
-    "test": CommandEntry(
-        Group.CHANGE,
-        N_("run a file of connectivity tests"),
-        query="ko_tui.backend.commands.reach.check_query:Check",
-        renderer="ko_tui.render.connectivity:render_check",
-        examples={
-            "--write network.toml": N_("Generate tests from the current state"),
-            "network.toml --junit report.xml": N_("Run them, and write a report for CI"),
-        },
-        tools=(ToolSpec("Do these connectivity tests pass? Next: trace.", parameters={"tests": "file"}),),
     ),
     "nb": CommandEntry(
         Group.KUBECTL_KO,

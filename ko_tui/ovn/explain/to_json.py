@@ -10,7 +10,7 @@ from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, ExplainedTra
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
 
-SCHEMA = 2
+SCHEMA = 3
 """It grows when a key is removed or changes its meaning, but not when one is added."""
 
 
@@ -45,7 +45,7 @@ def stage_json(stage: ExplainedStage) -> dict[str, Any]:
     """Return one stage of a trace as plain values."""
     flow = stage.stage
     return {
-        **fields_of(stage, "cluster datapath pipeline depth"),
+        **fields_of(stage, "datapath pipeline depth"),
         "table": flow.table,
         "stage": flow.name,
         **fields_of(stage, "known quiet"),

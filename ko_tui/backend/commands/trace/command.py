@@ -38,7 +38,6 @@ from ko_tui.backend.paths.trace.sender_port import (
 )
 from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
 from ko_tui.backend.paths.trace.whole import (
-    cluster_of,
     trace_whole_path,
     trace_whole_reply,
     with_address_resolution,
@@ -74,7 +73,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
 
         prefetch_connection(cluster, plan)
     try:
-        result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
+        result = trace_whole_path(cluster, plan, cancel=cancel)
     except NoSenderPortError as error:
         if query.raw:
             raise
@@ -123,7 +122,7 @@ def _compare(cluster: Cluster, first: TraceResult, other_packet: str, cancel: Ca
     from ko_tui.ovn.explain.comparison import compare  # only --compare needs it
 
     request = parse_other(other_packet, first.plan.request)
-    second = trace_whole_path(cluster, cluster.other, make_plan(cluster, request), cancel=cancel)
+    second = trace_whole_path(cluster, make_plan(cluster, request), cancel=cancel)
     comparison = compare(first.whole, second.whole)
     return ComparisonReport(
         a=first.plan.request.line(),
@@ -145,11 +144,11 @@ def _with_options(
         result = trace_whole_reply(cluster, result, cancel=cancel)
     if query.verbose:
         for part in result.parts:
-            _name_objects(cluster_of(cluster, part), part, cancel, frontend)
+            _name_objects(cluster, part, cancel, frontend)
     if query.ovs:
         from ko_tui.backend.paths.trace.ofproto import trace_datapath  # loads the parsers of OpenFlow
 
-        result = with_openflow(result, trace_datapath(cluster_of(cluster, result), result, cancel=cancel))
+        result = with_openflow(result, trace_datapath(cluster, result, cancel=cancel))
     return result
 
 
@@ -196,5 +195,5 @@ def _report(query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: 
 
     path = result.return_path
     lost = (path.result if path is not None and path.why else result).parts[-1]
-    with replay_trace(cluster_of(cluster, lost), lost, cancel=cancel) as replay:
+    with replay_trace(cluster, lost, cancel=cancel) as replay:
         return replace(report, why_not=replay.why_not())

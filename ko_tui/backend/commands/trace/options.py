@@ -86,7 +86,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
         option("file with one JSON request per line; - is standard input", metavar="FILE", group=_OFFLINE),
     ] = ""
 
-    cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace", "--continue-in", "--at")
+    cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace", "--at")
     external_tool: ClassVar[str] = "ovn-trace"
 
     @property
@@ -115,11 +115,6 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
         elif self.ovs:
             raise UsageError(
                 tr("--ovs needs the live Open vSwitch of the nodes."),
-                tr("Specify its source and destination instead."),
-            )
-        elif options.continue_in:
-            raise UsageError(
-                tr("--continue-in does not work with --microflow and --batch."),
                 tr("Specify its source and destination instead."),
             )
 
