@@ -91,6 +91,7 @@ lint: $(STAMP)
 	@$(BIN)/lint-imports
 	@$(BIN)/python -m lint.limits
 	@$(BIN)/python -m lint.shared_helpers
+	@$(BIN)/python -m lint.one_cache
 	@$(BIN)/python -m lint.advice
 	@$(BIN)/python -m lint.translations
 

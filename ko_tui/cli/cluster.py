@@ -23,7 +23,7 @@ def noting_gaps(cluster: Cluster, frontend: Frontend) -> Iterator[None]:
     for warning in cluster.info.warnings:
         frontend.note(warning.text)
     yield
-    inventory = cluster.cache.peek("inventory") if cluster.live else None
+    inventory = cluster.known_inventory() if cluster.live else None
     if inventory is not None and inventory.value.problems:
         frontend.note(describe_incomplete(inventory.value))
 

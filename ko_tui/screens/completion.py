@@ -183,7 +183,7 @@ def _protocols(protocols: Sequence[str], typed: str) -> list[Suggestion]:
 
 def _ports(screen: WorkerScreen, destination: str, protocol: str) -> dict[int, str]:
     """Return the names of the ports that a destination serves; unless it is a Service, also of the common ports."""
-    inventory = screen.session.cache.peek("inventory") if screen.session is not None else None
+    inventory = screen.session.known_inventory() if screen.session is not None else None
     endpoints = inventory.value.endpoints if inventory is not None else ()
     ports: dict[int, str] = {}
     for endpoint in endpoints:

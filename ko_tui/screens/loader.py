@@ -102,7 +102,7 @@ class Loader:
     def action_refresh(self) -> None:
         retry_login()
         if self._screen.session is not None:
-            self._screen.session.cache.renew()
+            self._screen.session.refresh()
             self._screen.session.source.forget()
         self._screen.load(fresh=True)
 

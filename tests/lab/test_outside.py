@@ -270,11 +270,6 @@ def connects(namespace: str, port: int, seconds: float = 15.0) -> bool:
         return own.connect_ex((EIP, port)) == 0
 
 
-def reread(session: Cluster, name: str, family: int) -> None:
-    """Forget what was read of a gateway."""
-    session.cache.forget(*((kind, f"kube-system/{name}", family) for kind in ("nat rules", "forwards")))
-
-
 @pytest.fixture
 def described(running_lab: RunningLab, gateway: str) -> Iterator[None]:
     """The objects of the gateway and of its DNAT rule; its SNAT rule has a typing mistake."""
@@ -374,7 +369,7 @@ def test_an_eip_from_inside(
     lost = traced(session, f"vpc2/tenant-a {EIP} tcp 8022")
     assert lost.explained.verdict is Verdict.DROPPED and "bypasses the gateway" in lost.explained.headline
     run("ip", "netns", "exec", gateway, *NAT.split(), "-A", *HAIRPIN.split())
-    reread(session, GATEWAY, 4)
+    session.refresh()
     assert connects(own, 8022)
     result = traced(session, f"vpc2/tenant-a {EIP} tcp 8022")
     assert result.explained.headline.endswith("to 10.16.0.11:8080 and sends the packet back into the VPC.")
@@ -387,7 +382,7 @@ def test_an_eip_from_inside(
     assert reached["vpc2/tenant-a"] is True
     nobody = f"SHARED_DNAT -d {EIP} -p tcp --dport 8024 -j DNAT --to-destination 10.16.0.250:8080"
     run("ip", "netns", "exec", gateway, *NAT.split(), "-A", *nobody.split())
-    reread(session, GATEWAY, 4)
+    session.refresh()
     lost = next(one for one in reach(session, parse_words(["vpc2/tenant-a", EIP, "tcp", "8024"])))
     assert lost.reached is False and "10.16.0.250" in lost.why
     assert traced(session, f"vpc2/tenant-a {EIP} tcp 8024").explained.verdict is Verdict.DROPPED
@@ -462,7 +457,7 @@ def egress(running_lab: RunningLab) -> Iterator[str]:
 @pytest.mark.slow
 def test_ipv6_through_an_egress_gateway(lab_cluster: Lab, session: Cluster, egress: str) -> None:
     def headline() -> str:
-        reread(session, "egress-0", 6)
+        session.refresh()
         return traced(session, f"default/client {OUTSIDE6} icmp").explained.headline
 
     enter = ("ip", "netns", "exec", egress)

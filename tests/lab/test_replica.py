@@ -24,7 +24,7 @@ from ko_tui.backend.access.replicas.replica_cache import cache_path, save_replic
 from ko_tui.backend.access.replicas.row_query import QueryFailedError, RowQuery
 from ko_tui.backend.access.session import read_only_view
 from ko_tui.backend.access.source import ForbiddenError, PodRef
-from ko_tui.backend.paths.trace.simulator_cache import load_simulator
+from ko_tui.backend.model.simulator import load_simulator
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.rows import parse_table

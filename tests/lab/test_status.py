@@ -298,6 +298,7 @@ def test_a_change_that_a_paused_northd_leaves(
         monkeypatch.setattr(translation, "NORTHD_DELAY", 1.0)
 
         def has_fault() -> bool:
+            session.refresh()
             problems.extend(check_all(Model(session), NorthboundRows).problems)
             return bool(problems)
 

@@ -29,9 +29,10 @@ class Example(NamedTuple):
     connection: str = ""
     pod: str = ""
     about: str = ""  # if that is not the subject
+    variant: str = ""  # for the name of a second example with that problem and subject
 
     def __str__(self) -> str:
-        return f"{self.problem.__name__}-{self.subject}"
+        return f"{self.problem.__name__}-{self.subject}-{self.variant}".removesuffix("-")
 
 
 def patched(kind: str, key: str, **parts: Any) -> Callable[[ChangedCluster], None]:

@@ -15,7 +15,7 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.crashes import Crash, report_crashes, run_check
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Check, Problem, Subject
+from ko_tui.backend.model.problem import Check, ObservedLoss, Problem, Subject
 from ko_tui.backend.model.settling import OVERDUE_DELAYS, WAITS, lasting
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
@@ -55,7 +55,9 @@ class CheckResult(Struct, dict=True):
     @property
     def without_explained_losses(self) -> list[Problem]:
         """The ``problems`` without observed losses that have a cause: the node that observed them may be healthy."""
-        return [item for item in self.problems if not (item.possible_causes and item in self.causes)]
+        return [
+            item for item in self.problems if not (isinstance(item, ObservedLoss) and item in self.causes)
+        ]
 
     @property
     def errors(self) -> list[UnreadError]:
@@ -374,12 +376,12 @@ def _add_causes_on_paths(direct: dict[Problem, Problem], problems: Sequence[Prob
     by_name = defaultdict(list)
     for problem in problems:
         by_name[problem.subject.name].append(problem)
-    for loss in (problem for problem in problems if problem not in direct):
+    for loss in (item for item in problems if isinstance(item, ObservedLoss) and item not in direct):
         on_path = (cause for name in loss.possible_causes for cause in by_name[name])
         if causes := [
             cause for cause in on_path if loss.follows_from(cause) and _root(direct, cause) != loss
         ]:
-            direct[loss] = min(causes, key=lambda cause: bool(cause.possible_causes))
+            direct[loss] = min(causes, key=lambda cause: isinstance(cause, ObservedLoss))
 
 
 def _by_related_name(problems: Iterable[Problem]) -> defaultdict[str, list[Problem]]:

@@ -46,10 +46,10 @@ def doubts_among(findings: Iterable[Finding]) -> list[Finding]:
 
 
 def _stale_reasons(cluster: Cluster, name: DatabaseName) -> Iterator[str]:
-    leader = cluster.cache.peek(("leader", name))
-    replica = cluster.cache.peek(("replica", name))
+    leader = cluster.known_leader(name)
+    replica = cluster.known_replica(name)
     try:
-        if leader and not leader.value.certain and not (current := cluster.leader(name)).certain:
+        if leader and not leader.certain and not (current := cluster.leader(name)).certain:
             yield current.why
         elif replica and replica.value.doubt and not replica.value.delay:  # a screen shows a delay as an age
             yield cluster.replica(name, max_age=DOUBT_AGE).value.doubt

@@ -125,6 +125,11 @@ def chassis_table(model: Model) -> ChassisTable:
     return read_chassis(model.cluster, model.max_age(CHASSIS_AGE))
 
 
+def current_chassis(cluster: Cluster) -> ChassisTable:
+    """Return all chassis before a model is updated, to choose its budget. Raises ClusterError."""
+    return read_chassis(cluster, CHASSIS_AGE)
+
+
 def chassis_of(model: Model, node: str) -> Chassis | None:
     """Return the chassis of a node, or None."""
     return chassis_table(model).by_node.get(node)

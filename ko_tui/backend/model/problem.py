@@ -11,7 +11,6 @@ from msgspec.structs import asdict
 
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nat import Translation
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.ovn.object_ref import ObjectRef
@@ -169,29 +168,9 @@ class Problem(Struct, frozen=True):
         return ()
 
     @property
-    def possible_causes(self) -> Iterable[str]:
-        """For an observed loss of packets: the names of the subjects on their path. See :meth:`follows_from`."""
-        return ()
-
-    @property
-    def broken_translations(self) -> Sequence[Translation]:
-        """The NAT rules that do not work because of it. Their pods show it."""
-        return ()
-
-    @property
-    def isolated_ports(self) -> Sequence[str]:
-        """The logical ports that lose their physical network because of it. Their pods show it."""
-        return ()
-
-    @property
     def awaits_address(self) -> str:
         """The node or pod that has this problem for as long as it gets no address, or ""."""
         return ""
-
-    @property
-    def awaits_chassis(self) -> bool:
-        """Whether its subject has this problem for as long as its node has no chassis."""
-        return False
 
     def facts(self) -> dict[str, object]:
         """Return the values for its texts and for JSON."""
@@ -226,10 +205,19 @@ class Problem(Struct, frozen=True):
         """Return whether it causes another problem of its subject, or of one that depends on its subject."""
         return False
 
-    def follows_from(self, cause: Problem) -> bool:
-        """Return whether a problem of one of its ``possible_causes`` explains it."""
-        return False
-
     def resolves(self, other: Problem) -> bool:
         """Return whether its advice also ends a problem that it explains, which then needs no advice."""
         return False
+
+
+class ObservedLoss(Problem, frozen=True):
+    """Packets that were lost. The subject that observed this may be healthy."""
+
+    @property
+    def possible_causes(self) -> Iterable[str]:
+        """The names of the subjects on their path."""
+        raise NotImplementedError
+
+    def follows_from(self, cause: Problem) -> bool:
+        """Return whether a problem of one of its ``possible_causes`` explains it."""
+        raise NotImplementedError

@@ -9,9 +9,16 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import differences_in
+from ko_tui.backend.network.gateways.routes import NatWithoutGateway
+from ko_tui.backend.network.nodes.devices import NoBridgeMapping
+from ko_tui.backend.network.ports.binding import GatewayUnbound
 from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.network.subnets.rows.differences import NatRows
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
+
+_BrokenExit = GatewayUnbound | NatRows | NatWithoutGateway | NoBridgeMapping
+"""The problems whose NAT ``rules`` do not work. The pods of those rules show them."""
 
 
 class EndpointProblems:
@@ -25,9 +32,7 @@ class EndpointProblems:
                 self._by_name[problem.subject.name].append(problem)
             elif owner := problem.owner:
                 self._by_object[owner.kind, owner.path].append(problem)
-        self._external = [
-            problem for problem in result.problems if problem.broken_translations or problem.isolated_ports
-        ]
+        self._external = [problem for problem in result.problems if isinstance(problem, _BrokenExit)]
         self._of_node_ports: dict[tuple[str, str], list[Problem]] = defaultdict(list)  # by VPC and node
         for problem in result.problems:
             subject = problem.subject
@@ -47,7 +52,7 @@ class EndpointProblems:
     @property
     def names(self) -> set[str]:
         """The names of the endpoints, ports, objects and routers that have a problem."""
-        routers = (rule.router for problem in self._external for rule in problem.broken_translations)
+        routers = (rule.router for problem in self._external for rule in problem.rules)
         return {*self._by_name, *routers, *(name for _, name in (*self._by_object, *self._of_node_ports))}
 
     def own(self, endpoint: Endpoint) -> Sequence[Problem]:
@@ -72,11 +77,11 @@ class EndpointProblems:
         """
         if endpoint.host_network:
             return ()
-        problems = [
+        problems: list[Problem] = [
             problem
             for problem in self._external
-            if endpoint.lsp in problem.isolated_ports
-            or any(rule.covers(endpoint) for rule in problem.broken_translations)
+            if (isinstance(problem, NoBridgeMapping) and endpoint.lsp in problem.ports)
+            or any(rule.covers(endpoint) for rule in problem.rules)
         ]
         if endpoint.kind == "pod" and not endpoint.vlan:
             problems += self._of_node_ports.get((endpoint.vpc, endpoint.node), ())

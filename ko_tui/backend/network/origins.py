@@ -16,8 +16,8 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.model.flows.owners import OWNER_AGE
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.model.state.static_routes import POD_GATEWAY_PRIORITY
 from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
 from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS, written_rows
@@ -49,7 +49,7 @@ def origin_of(model: Model, reference: ObjectRef, datapath: str, pod: str = "") 
     table = reference.kind
     if table not in ("ACL", ROUTE, POLICY, NAT, BALANCER):
         return None
-    rows = model.cluster.rows("nb", table, max_age=OWNER_AGE).value
+    rows = read_rows(model, "nb", table)
     row = next((row for row in rows if row["_uuid"] == reference.uuid), None)
     if row is None:
         return None

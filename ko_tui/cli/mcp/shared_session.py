@@ -37,7 +37,7 @@ class SharedSession:
             return
         session = self._open()
         for cluster in filter(None, (session, session.other)):
-            cluster.cache.forget()
+            cluster.forget()
             cluster.source.forget()
         watchdog = threading.Timer(GRACE_SECONDS, self._close_if_silent, (session,))
         watchdog.daemon = True

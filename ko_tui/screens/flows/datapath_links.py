@@ -30,5 +30,5 @@ def sbctl_command(session: Cluster | None, *args: str) -> list[str]:
         return []
     if not session.live:
         return [f"# read from {session.info.label}; on the cluster it would be", shlex.join(argv)]
-    leader = session.cache.peek(("leader", "sb"))
-    return [kubectl_line(leader.value.pod, argv) if leader is not None else shlex.join(argv)]
+    leader = session.known_leader("sb")
+    return [kubectl_line(leader.pod, argv) if leader is not None else shlex.join(argv)]

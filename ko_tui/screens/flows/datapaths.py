@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 from textual.widgets import Static
 
-from ko_tui.backend.model.flows.logical import DatapathInfo, datapaths, flow_counts
+from ko_tui.backend.model.flows.logical import DatapathInfo, datapaths, flow_counts, has_all_flows
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
-MAX_CACHE_AGE = 240.0  # seconds for which all flows count as cached; the session keeps them a little longer
 LEGEND = {
     "switch": N_("A Subnet: applies policies and Services, then delivers by MAC."),
     "router": N_("A VPC: routes between subnets, and applies NAT."),
@@ -172,7 +171,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         self.table.restrict(None)
         super().filter_changed(text)
         session = self.session
-        if text and self.table.current is None and session is not None and _has_all_flows(session):
+        if text and self.table.current is None and session is not None and has_all_flows(session):
             self._search_flows(text, pause=TYPING_PAUSE if self.typing else 0)
 
     def _search_flows(self, text: str, *, pause: float = 0) -> None:
@@ -214,8 +213,3 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         columns = "--columns=_uuid,external_ids,tunnel_key"
         listing = sbctl_command(self.session, "--format=json", columns, "list", "Datapath_Binding")
         return [*listing, *sbctl_command(self.session, "count-flows")[-1:]]
-
-
-def _has_all_flows(session: Cluster) -> bool:
-    """Return whether all flows can be searched without a request."""
-    return not session.live or session.cache.recent(("flows", ""), MAX_CACHE_AGE) is not None

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.flows.logical import DatapathInfo, logical_flows
+from ko_tui.backend.model.flows.logical import DatapathInfo, known_datapaths, logical_flows
 from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, TracedFlows
 from ko_tui.backend.model.flows.subjects import Subjects, find_subjects, nodes_of_match, set_members
@@ -205,11 +205,10 @@ class FlowsScreen(BrowserScreen[Twins]):
 
     def _other_datapaths(self) -> list[DatapathInfo]:
         """Return the other switches and routers of the pods that the filter names."""
-        cached = self.session.cache.peek("datapaths") if self.session is not None else None
-        if cached is None:
+        if self.session is None:
             return []
         names = self.subjects.datapaths - {self.datapath.name}
-        return [datapath for datapath in cached.value if datapath.name in names]
+        return [datapath for datapath in known_datapaths(self.session) if datapath.name in names]
 
     def show_details(self) -> None:
         self._look_up_owners()

@@ -56,7 +56,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         )
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Owner]:
-        index = read_index(session, cancel=cancel)
+        index = read_index(session)
         self.report_caveats(cancel, index.problems)
         return [owner for owner in index.owners if owner.ref.kind in self.kinds]
 

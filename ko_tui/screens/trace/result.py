@@ -247,7 +247,7 @@ class TraceScreen(VerdictScreen):
         request = self.result.plan.request
 
         def trace(session: Cluster, cancel: Cancel) -> TraceResult:
-            session.cache.renew()
+            session.refresh()
             return trace_request(session, request, cancel=cancel)
 
         def show(result: TraceResult) -> None:

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 from textual.widgets import Static
 
 from ko_tui.backend.commands.trace.command import with_openflow, with_round_trip
+from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.replay import replay_trace
-from ko_tui.backend.paths.trace.simulator_cache import MAX_AGE, southbound_is_cached
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
@@ -144,7 +144,7 @@ def _closest_miss(result: TraceResult, session: Cluster, cancel: Cancel) -> str:
     outcome = main_outcome(result.explained.trace)
     if outcome is None or outcome.stage is None or not southbound_is_cached(session):
         return ""
-    with replay_trace(session, result, cancel=cancel, max_age=MAX_AGE) as replay:
+    with replay_trace(session, result, cancel=cancel, may_download=False) as replay:
         for drop in dropped_branches(replay.simulation):
             if drop.end.visited.name == outcome.stage.name:
                 return replay.explain(drop).sentence

@@ -1,4 +1,4 @@
-"""Faults of ports. Most are made on a pod, a second NIC, a backend of a Service and a node."""
+"""Faults of ports. Most are made on a pod, a second NIC, a backend of a Service, a node and a VM."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ _BACKEND = ("default/web-1", "web-1.default", "default/server svc/default/web tc
 _NODE = (f"node//{NODE}", f"node-{NODE}", f"default/server node//{NODE} tcp 22")
 _PODS = (_POD, _SECOND_NIC, _BACKEND)
 _ALL = (*_PODS, _NODE)
+_VM = "default/web-1"
 _GATEWAY = "cr-ovn-cluster-external"
 _FROM_FIP = "default/web-0 203.0.113.1 icmp"
 _INSIDE = """2: eth0@if9: <BROADCAST,MULTICAST,UP,LOWER_UP> mtu 1400 state UP
@@ -84,6 +85,11 @@ def _make_vm(cluster: ChangedCluster, name: str, **status: Any) -> None:
     )
 
 
+def _on_vm(change: Callable[..., None], cluster: ChangedCluster) -> None:
+    _make_vm(cluster, "web-1", nodeName=NODE)
+    change(cluster, port="web-1.default")
+
+
 def _request_two_nodes(cluster: ChangedCluster, **status: Any) -> None:
     _make_vm(cluster, "web-1", nodeName=NODE, **status)
     _set(cluster, "web-1.default", options=["map", [["requested-chassis", f"{OTHER},{NODE}"]]])
@@ -140,17 +146,18 @@ def _change_inside(
 
 _FAULTS: Sequence[tuple[type[Problem], Callable[..., None], Sequence[tuple[str, str, str]]]] = (
     (binding.Unbound, partial(_set, chassis=NONE), _ALL),
+    (binding.NodeUnbound, _unplug, [_NODE]),
     (binding.Unplugged, _unplug, _PODS),
     (binding.Reserved, partial(_set, chassis=NONE, options=["map", [["requested-chassis", OTHER]]]), _ALL),
     (binding.Misplaced, _bind_elsewhere, _ALL),
     (binding.OnlyElsewhere, _move_interface, _ALL),
     (rows.Missing, partial(_set, logical_port="other"), _ALL),
     (rows.Disabled, _disable, _ALL),
-    (rows.WrongMac, partial(_set, mac="02:00:00:00:00:77"), _PODS),
-    (rows.SharedAddress, _share_mac, (_POD, _BACKEND)),
-    (interface.InterfaceDown, partial(_edit_interface, link_state="down"), _PODS),
-    (interface.InterfaceLost, partial(_edit_interface, ofport=-1), _PODS),
-    (interface.NotUp, partial(_set, up=False), [_BACKEND]),
+    (rows.WrongMac, partial(_set, mac="02:00:00:00:00:77"), _ALL),
+    (rows.SharedAddress, _share_mac, (_POD, _BACKEND, _NODE)),
+    (interface.InterfaceDown, partial(_edit_interface, link_state="down"), _ALL),
+    (interface.InterfaceLost, partial(_edit_interface, ofport=-1), _ALL),
+    (interface.NotUp, partial(_set, up=False), [_BACKEND, _NODE]),
     (migration.NotActivated, _await_activation, [_POD]),
     (inside.AddressRemoved, partial(_change_inside, address="10.16.0.99"), [_BACKEND]),
     (inside.MacChanged, partial(_change_inside, mac="02:00:00:00:00:77"), [_BACKEND]),
@@ -160,6 +167,11 @@ EXAMPLES = [
         Example(problem, key, partial(change, port=port), connection, key)
         for problem, change, nics in _FAULTS
         for key, port, connection in nics
+    ),
+    *(
+        Example(problem, _VM, partial(_on_vm, change), f"default/server {_VM} tcp 8080", _VM, variant="vm")
+        for problem, change, _ in _FAULTS
+        if not issubclass(problem, binding.NodeUnbound | inside.InsidePod)  # the guest of a VM is not read
     ),
     Example(
         binding.GatewayUnbound,

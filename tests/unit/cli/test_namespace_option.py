@@ -104,7 +104,7 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
     def fail(*_: object, **__: object) -> NoReturn:
         raise ClusterError("No answer.")
 
-    monkeypatch.setattr("ko_tui.backend.commands.status.connection_cache.load_simulator", fail)
+    monkeypatch.setattr("ko_tui.backend.commands.status.connection_cache.load_for_trace", fail)
     states = read_states(changed_model())
     assert states["prod/api-6b9f7"].key == "network.unread"
 

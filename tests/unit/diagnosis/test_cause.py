@@ -85,14 +85,14 @@ def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Cluster) -
     assert packet == {"ip4.dst": "10.16.0.4", "udp.dst": "53"}
 
 
-def test_endpoints_that_a_service_has_lost_are_named() -> None:
+def test_endpoints_that_a_service_has_lost_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
     session = open_model()
     labels = Metadata(labels={"kubernetes.io/service-name": "web"})
     current = [
         KubeObject(metadata=labels, endpoints=[{"addresses": [address]}], ports=[{"port": port}])
         for address, port in (("10.16.0.10", 8080), ("10.16.0.13", 9999))  # of one the port has changed
     ]
-    session.cache.get(("endpoint slices", "default", "web"), lambda: current)
+    monkeypatch.setattr("ko_tui.backend.network.services.endpoints.service_slices", lambda *_: current)
     explained = trace_request(session, parse_line("default/server svc/default/web tcp 80")).explained
     lost = "svc/default/web no longer has this endpoint, but OVN still sends connections to it."
     assert explained.headline == "1 of 3 endpoints of svc/default/web are reachable."
@@ -124,15 +124,14 @@ def test_a_policy_that_ovn_has_otherwise(
 
     get = session.source.get
 
-    def without_policies(resource: Any, namespace: str, name: str) -> Any:
-        if resource is NETWORK_POLICIES:
+    def get_changed(resource: Any, namespace: str, name: str) -> Any:
+        if resource is not NETWORK_POLICIES:
+            return get(resource, namespace, name)
+        if spec is None:
             raise NotFoundError("networkpolicies np1 not found")
-        return get(resource, namespace, name)
+        return named("np1", spec)
 
-    if spec is None:
-        monkeypatch.setattr(session.source, "get", without_policies)
-    else:
-        session.cache.get(("object", "NetworkPolicy", "prod/np1"), lambda: named("np1", spec))
+    monkeypatch.setattr(session.source, "get", get_changed)
     explained = trace_request(session, parse_line("default/server prod/api tcp 80")).explained
     assert explained.cause == f"{cause} Check the kube-ovn-controller log."
 

@@ -23,6 +23,7 @@ from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.model.state.controller import controller_release
 from ko_tui.backend.network.control_plane.summary import ControlPlane
@@ -141,7 +142,8 @@ def test_an_unchanged_cluster_is_traced_once_whatever_its_size() -> None:
     large = Health(0.0, plane=ControlPlane(logical_flows=10**6))
     first = traced.current_traces(session, large).connections
     assert first.check("dns").cut_off == ["default/web-0"]
-    session.cache.put(traced._KEY, replace(session.cache.peek(traced._KEY).value, pause_until=0))  # type: ignore[union-attr]
+    traces = session_state(session, traced._Traces)
+    traces.last = replace(traces.last, pause_until=0)
     assert traced.current_traces(session, large).connections is first
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from contextvars import copy_context
 from functools import cached_property, partial
 from math import inf
@@ -72,6 +72,8 @@ from ko_tui.ovn.ovsdb.rows import Row
 # Maximum ages in the cache, in seconds.
 ROWS_AGE = 10.0
 PODS_AGE = 15.0
+POD_STATE_AGE = 2.0
+FOLLOWED_AGE = 5.0  # less than the time between two refreshes
 INVENTORY_AGE = 60.0
 NAMESPACE_AGE = 3600.0
 
@@ -215,6 +217,25 @@ class Cluster:
 
     question = staticmethod(question)
 
+    def refresh(self) -> None:
+        """Make the next question read again, as a user requests. Only expensive reads are kept."""
+        self.cache.renew()
+
+    @property
+    def refreshed_at(self) -> float:
+        """When :meth:`refresh` was last called, by ``clock.now``; 0 if never."""
+        return self.cache.renewed_at
+
+    def forget(self) -> None:
+        """Discard all that was read and derived, such as after a change to the cluster."""
+        self.cache.forget()
+
+    @contextmanager
+    def temporary(self) -> Iterator[Cluster]:
+        """Close the cluster after the block, and free what the current question holds of it."""
+        with closing(self), self.cache.temporary():
+            yield self
+
     def objects(self, resource: Resource, **options: Unpack[ListOptions]) -> Sequence[KubeObject]:
         """Return the objects of a kind: one list for each question, which a long session keeps current by a watch.
 
@@ -231,6 +252,14 @@ class Cluster:
             namespace = self.central_namespace
         fetch = partial(list_app, self.source, namespace, *apps)
         return self.cache.get(("pods", apps), fetch, max_age=max_age).value
+
+    def current_pods(self, *apps: str) -> Sequence[KubeObject]:
+        """Return :meth:`app_pods` for a check of their state."""
+        return self.app_pods(*apps, max_age=POD_STATE_AGE)
+
+    def fresh_pods(self, *apps: str) -> Sequence[KubeObject]:
+        """Return :meth:`app_pods` from the API server, for code that makes or awaits a change."""
+        return self.app_pods(*apps, max_age=0.0)
 
     def ovs(self, node: str, *, max_age: float = PODS_AGE) -> PodRef:
         """Return the Open vSwitch container of a node, with or without DPDK. Raises ComponentNotFoundError."""
@@ -268,6 +297,11 @@ class Cluster:
         if not leader.certain:
             self.writes[database].keep_polling(("leader", database))
         return leader
+
+    def known_leader(self, database: DatabaseName) -> DatabaseLeader | None:
+        """Return the last result of :meth:`leader`, or None. Nothing is read."""
+        cached = self.cache.peek(("leader", database))
+        return cached.value if cached else None
 
     def forget_leader(self, database: DatabaseName) -> None:
         """Remove the leader from the cache, so that :meth:`leader` queries the servers again."""
@@ -385,6 +419,18 @@ class Cluster:
             self.writes[name].keep_polling(("replica", name))
         return replica
 
+    def known_replica(self, name: DatabaseName) -> Cached[Replica] | None:
+        """Return the last result of :meth:`replica`, or None. Nothing is read."""
+        return self.cache.peek(("replica", name))
+
+    def follow_replica(self, name: DatabaseName) -> Replica | None:
+        """Return the copy for one refresh of a screen. After a failure, return None: the next reader gets the error."""
+        try:
+            return self.replica(name, max_age=FOLLOWED_AGE).value
+        except KoError:
+            self.cache.forget(("replica", name), ("leader", name))
+            return None
+
     def release_database(self, name: DatabaseName) -> None:
         """Free the memory of a live database's copy. The next :meth:`database` starts from the disk cache."""
         self.replicators[name].replica = None
@@ -420,7 +466,7 @@ class Cluster:
             return held
 
         def fetch() -> Inventory:
-            previous = cached.value if (cached := self.cache.peek("inventory")) else None
+            previous = cached.value if (cached := self.known_inventory()) else None
             try:
                 with question():  # so that a long session watches what a refresh has listed
                     return list_inventory(
@@ -435,6 +481,18 @@ class Cluster:
                     raise no_objects from None
 
         return self.cache.get("inventory", fetch, max_age=0.0 if refresh else INVENTORY_AGE).value
+
+    def known_inventory(self) -> Cached[Inventory] | None:
+        """Return the inventory that was last listed, or None. Nothing is read."""
+        return self.cache.peek("inventory")
+
+    def use_inventory(self, inventory: Inventory) -> None:
+        """Give a copy of a cluster the inventory of its original."""
+        self.cache.put("inventory", inventory)
+
+    def forget_inventory(self) -> None:
+        """Make :meth:`inventory` take the current objects."""
+        self.cache.forget("inventory")
 
     def follow(self, inventory: Inventory, *, cancel: Cancel) -> Iterator[InventoryEvent]:
         """Yield the changes to an inventory until cancelled, in at most two batches a second. Errors become events."""

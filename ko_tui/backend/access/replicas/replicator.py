@@ -83,7 +83,7 @@ class Replicator:
         started = now()
         if self.replica is not None and self.replica.file is None:
             max_age = 0.0  # only a new status of the leader can save a download
-        earlier = cluster.cache.peek(("leader", self.name))
+        earlier = cluster.known_leader(self.name)
         if not self.is_at_hand(cluster):
             find_reader(cluster, self.name, max_age)  # queries the leader and a follower at the same time
         leader = cluster.leader(self.name, max_age=max_age)
@@ -91,7 +91,7 @@ class Replicator:
         preferred = [pod for pod in self.preferred if self._is_usable(cluster, pod, leader)]
         if known is not None and known.file is not None and preferred and known.file.pod not in preferred:
             return self._download_or_wait(cluster, cancel)
-        is_fresh = earlier is None or earlier.value is not leader
+        is_fresh = earlier is not leader
         if known is not None and known is self.replica and is_fresh and _is_at(known, leader):
             replica = known
         elif known is None or (caught_up := self._catch_up(cluster, known, leader, cancel)) is None:

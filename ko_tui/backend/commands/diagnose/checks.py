@@ -27,6 +27,7 @@ from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet, unread
 from ko_tui.backend.model.state.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.unread import read_or
@@ -179,7 +180,9 @@ def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> 
 
 
 def _most_serious_message(cluster: Cluster, node: str) -> list[Finding]:
-    messages = read_or((), node_messages, cluster, node)  # the logs may not be readable or saved
+    messages = read_or(
+        (), node_messages, current_model(cluster), node
+    )  # the logs may not be readable or saved
     message = next((message for message in messages if message.weight != "info"), None)
     if message is None:
         return []

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import math
-import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -21,6 +19,7 @@ from ko_tui.backend.access.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS
 from ko_tui.backend.access.source import Cancel, ForbiddenError, ProgramStartError
 from ko_tui.backend.commands.drops.kernel_counters import failed_tools, parse_kernel_counters
 from ko_tui.backend.model.flows.openflow import dump_flows
+from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.state.northd import ovn_version
 from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.backend.model.state.tunnel_devices import BrokenDevice, check_tunnel_device, read_links
@@ -90,20 +89,22 @@ class TableStatistics(NamedTuple):
     matched: int
 
 
+class _FlowFilter(Struct):
+    works: bool = True
+
+
 def read_node(cluster: Cluster, node: str, previous: NodeCounters | None, late: Cancel) -> NodeCounters:
     """Return the drop counters of a node. ``late`` gives up on it. Raises ClusterError.
 
     The flows are filtered in the node's pod where that is possible, since a node may have very many.
     """
-    cannot_filter: threading.Event = cluster.cache.get(
-        "cannot filter flows", threading.Event, max_age=math.inf
-    ).value
+    flow_filter = session_state(cluster, _FlowFilter)
     version = ovn_version(cluster)
-    if cluster.live and not cannot_filter.is_set() and cluster.options.mode != STRICT:
+    if cluster.live and flow_filter.works and cluster.options.mode != STRICT:
         selection = choose_selection(previous)
         if run := _run_filter(cluster, node, selection, late):
             return with_kernel_state(cluster, node, run, parse_filtered(run, selection, previous, version))
-        cannot_filter.set()
+        flow_filter.works = False
     dump = dump_flows(cluster, node, named=False, cancel=late)
     flows = _by_key(flow for flow in dump.flows if has_dropped(flow, version))
     return NodeCounters(

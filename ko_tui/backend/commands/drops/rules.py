@@ -6,7 +6,6 @@ a port, or a logical flow whose ``stage-hint`` names the ACL, route or load bala
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
@@ -31,6 +30,8 @@ from ko_tui.backend.model.flows.logical import (
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.flows.services import services_by_address
 from ko_tui.backend.model.names.lookup import owner_of_port
+from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.state.port_bindings import port_with_key
 from ko_tui.backend.model.state.static_routes import why_route_unused
 from ko_tui.backend.model.state.switch_ports import BRIDGE, switch_ports
 from ko_tui.catalog import text_for
@@ -82,7 +83,7 @@ class CookieRows(Struct, frozen=True):
     @classmethod
     def of(cls, cluster: Cluster) -> CookieRows:
         """Return the rows that were read from a cluster so far."""
-        return cluster.cache.get("rows of drops", cls, max_age=math.inf).value
+        return session_state(cluster, cls)
 
     def load(self, cluster: Cluster, cookies: Iterable[str]) -> list[str]:
         """Read the rows of the cookies that have none yet, and return these cookies. Raises ClusterError."""
@@ -114,7 +115,7 @@ class RuleResolver:
         unresolved = [
             cookie for cookie in new if cookie in self._owners and not _is_resolved(self._owners[cookie])
         ]
-        self._load_owners(unresolved, NorthboundRows(self._cluster, max_age=0.0))
+        self._load_owners(unresolved, NorthboundRows.fresh(self._cluster))
 
     def has_logical_flow(self, flow: OpenFlow) -> bool:
         """Return whether a flow was made from a logical flow."""
@@ -186,9 +187,8 @@ class RuleResolver:
         port_key = keys.get("reg14", keys.get("reg15"))  # the logical input port, or else the output port
         if port_key is None:
             return None
-        where = (f"tunnel_key={port_key}", f"datapath={datapath.uuid}")
-        rows = self._cluster.rows("sb", "Port_Binding", ("logical_port",), where=where, max_age=600).value
-        return owner_of_port(self._cluster, str(rows[0]["logical_port"])) if rows else None
+        port = port_with_key(self._cluster, datapath.uuid, port_key)
+        return owner_of_port(self._cluster, port) if port else None
 
     def _datapath_counter_rule(self, node: str, counter: str) -> DropRule:
         """Return the rule of a counter such as ``conntrack_full`` or ``rx_dropped eth0``."""

@@ -19,6 +19,7 @@ from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.model import PathCapture
 from ko_tui.backend.commands.follow.unchecked import nftables_not_checked, report_unchecked
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.session_state import state_since_refresh
 from ko_tui.backend.model.state.iptables import FILTERING_TABLES, IPTABLES_TABLES, read_iptables
 from ko_tui.backend.model.state.routes import in_netns
 from ko_tui.errors import KoError
@@ -26,7 +27,6 @@ from ko_tui.ovn.addresses import in_networks
 from ko_tui.util.regex import regex
 
 _SKIPPED_NFT_TABLES = {*IPTABLES_TABLES, "kube-proxy"}
-_NO_NFT_SECONDS = 600.0  # for which a container is known to lack nft
 _NFT_SET = regex(r"!?[{@=]")
 _USED_DNAT = regex(r"(?m)^\[[1-9]\d*:\d+\] (-A (?!OUTPUT ).* --dports? .*-j (?:DNAT|REDIRECT)\b.*)$")
 _PORT_RANGE = regex(r"(\d+)[-:](\d+)$")
@@ -126,14 +126,18 @@ def _read_nftables(cluster: Cluster, kernel: Kernel) -> str:
         own_tables = (table for table in tables if _SKIPPED_NFT_TABLES.isdisjoint(table))
         return "".join(root.run(cluster, "nft", "list", "table", *table).stdout for table in own_tables)
     except ProgramStartError:
-        cluster.cache.put(("lacks nft", kernel.node), True)
+        state_since_refresh(cluster, _NodesWithoutNft).add(kernel.node)
     except KoError as error:
         report_unchecked(kernel.failure(error))
     return ""
 
 
+class _NodesWithoutNft(set[str]):
+    """The nodes on which nft could not be started."""
+
+
 def _lacks_nft(cluster: Cluster, kernel: Kernel) -> bool:
-    return cluster.cache.recent(("lacks nft", kernel.node), _NO_NFT_SECONDS) is not None
+    return kernel.node in state_since_refresh(cluster, _NodesWithoutNft)
 
 
 def _keywords(

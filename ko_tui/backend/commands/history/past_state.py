@@ -8,8 +8,8 @@ from typing import Any
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.copied_source import CopiedSource
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.model.database_log.files import NoHistory, log_cache_key
-from ko_tui.backend.model.database_log.log import read_database_logs
+from ko_tui.backend.model.database_log.files import NoHistory
+from ko_tui.backend.model.database_log.log import read_database_logs, use_log
 from ko_tui.backend.model.database_log.times import parse_time
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.errors import UsageError
@@ -53,10 +53,10 @@ def cluster_at(cluster: Cluster, at: str, *, cancel: Cancel | None = None) -> Cl
     databases = {"nb": north.at(north_count), "sb": south.at(south_count)}
     past = cluster_with_databases(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
     past.past_time = time
-    if not cluster.live or cluster.cache.peek("inventory") is not None:  # traces take names from it
-        past.cache.get("inventory", cluster.inventory)
-    past.cache.get(log_cache_key("nb"), lambda: north_log)
-    past.cache.get(log_cache_key("sb"), lambda: south_log)
+    if not cluster.live or cluster.known_inventory() is not None:  # traces take names from it
+        past.use_inventory(cluster.inventory())
+    use_log(past, "nb", north_log)
+    use_log(past, "sb", south_log)
     return past
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import closing
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -13,6 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.history.past_state import cluster_with_databases
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.simulator import use_simulator
 from ko_tui.backend.model.state.port_bindings import PortBinding
 from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.local import simulate_verdict
@@ -21,7 +21,6 @@ from ko_tui.backend.paths.trace.next_hop import PhysicalMacError
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.simulator_cache import use_simulator
 from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -115,7 +114,7 @@ def trace_on_state(
     compared with the endpoints of its Service.
     """
     names = _names_of_ends(plan)
-    with closing(cluster_with_databases(cluster, {"sb": south, "nb": north})) as past, past.cache.temporary():
+    with cluster_with_databases(cluster, {"sb": south, "nb": north}).temporary() as past:
         past.past_time = time
         use_simulator(past, simulator, south)
         try:

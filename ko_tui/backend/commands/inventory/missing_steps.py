@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from functools import partial
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -14,11 +13,11 @@ from ko_tui.backend.commands.inventory.pod_network import brief_step, pod_networ
 from ko_tui.backend.commands.inventory.row_state import RowState
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.finding import PASSED, Finding
+from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.model.state.clock import scheduled_seconds
 from ko_tui.backend.network.subnets.refusals.subject import MAX_EXPLAINED, workloads_in_turn
 from ko_tui.errors import KoError
 
-STEP_MAX_AGE = 20.0  # seconds for which the missing step of an endpoint is cached
 GRACE_SECONDS = 10.0  # the time that a pod may be on its node without a network
 
 
@@ -28,14 +27,18 @@ def missing_steps(cluster: Cluster, endpoints: Iterable[Endpoint]) -> dict[str, 
     skipped = (endpoint.key for endpoint in ordered[MAX_EXPLAINED:] if endpoint.phase == "Pending")
     steps = dict.fromkeys(skipped, RowState.UNEXPLAINED.finding())
     for endpoint in ordered[:MAX_EXPLAINED]:
-        read = partial(run_check, _first_missing_step, cluster, endpoint)
         try:
-            step = cluster.cache.get(("step", endpoint), read, max_age=STEP_MAX_AGE).value
+            step = _checked_step(cluster, endpoint)
         except KoError:
             continue  # the endpoint keeps its less specific state, which is already a problem
         if step is not None and not isinstance(step, Crash):
             steps[endpoint.key] = step
     return steps
+
+
+@survey_fact
+def _checked_step(cluster: Cluster, endpoint: Endpoint) -> Finding | Crash | None:
+    return run_check(_first_missing_step, cluster, endpoint)
 
 
 @background_work()

@@ -20,7 +20,9 @@ from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS, LISTED_KINDS, WORKLOAD_KINDS
 from ko_tui.backend.access.kinds.services import ServiceCIDR, rule_of_service
 from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import Cancel, NotFoundError, NotInSnapshotError
+from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.model.state.controller import predates
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
@@ -31,9 +33,6 @@ from ko_tui.ovn.addresses import canonical_address, in_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import MAC, parse_mac, split_port
-
-INDEX_MAX_AGE = 30.0  # seconds for which the index is cached
-
 
 _NAT_ROLES = frozenset({"floating_ip", "snat", "dnat"})
 _ENDPOINT_KINDS = {
@@ -120,13 +119,11 @@ def canonical(text: str) -> str:
     return canonical_address(split_port(text)[0])
 
 
-def read_index(cluster: Cluster, *, cancel: Cancel | None = None) -> OwnerIndex:
-    """Return the index, at most INDEX_MAX_AGE old. Raises ClusterError if the pods cannot be listed."""
-
-    def build() -> OwnerIndex:
-        return build_index(cluster, cluster.inventory(cancel=cancel), LISTED_KINDS, cancel)
-
-    return cluster.cache.get("owners", build, max_age=INDEX_MAX_AGE).value
+@survey_fact
+def read_index(cluster: Cluster) -> OwnerIndex:
+    """Return the index of the whole cluster. Raises ClusterError if the pods cannot be listed."""
+    cancel = current_cancel()
+    return build_index(cluster, cluster.inventory(cancel=cancel), LISTED_KINDS, cancel)
 
 
 def build_index(

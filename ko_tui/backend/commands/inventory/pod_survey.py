@@ -41,11 +41,11 @@ from ko_tui.backend.model.crashes import Crash, collecting_crashes, run_check
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import BINDINGS
+from ko_tui.backend.model.simulator import is_followed
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, any_endpoint
-from ko_tui.backend.paths.trace.simulator_cache import is_followed
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 from ko_tui.util.clock import now
@@ -148,7 +148,7 @@ class PodSurvey:
     ) -> None:
         """Trace the connections from each endpoint and then those to it, after a change and a pause."""
         before = self.traces
-        if 0 < self._failed_at < cluster.cache.renewed_at:
+        if 0 < self._failed_at < cluster.refreshed_at:
             self._pause_until = self._failed_at = 0.0
         try:
             if time.monotonic() < self._pause_until:

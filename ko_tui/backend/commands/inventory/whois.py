@@ -118,7 +118,7 @@ def _objects_of_kind(cluster: Cluster, text: str, cancel: Cancel) -> WhoisResult
     if kind not in KINDS or kind in (*WORKLOADS, "Namespace", "IP") or parse_resource(text, ""):
         return None
     if kind in LISTED_KINDS:
-        index = read_index(cluster, cancel=cancel)
+        index = read_index(cluster)
     else:
         index = build_index(cluster, cluster.inventory(cancel=cancel), [kind], cancel)
     if any(text in (owner.name, owner.object_name) for owner in index.owners):
@@ -151,7 +151,7 @@ def whois(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> Whois
     """
     text = text.strip()
     address = canonical(text)
-    index = _small_index(cluster, text, cancel) or read_index(cluster, cancel=cancel)
+    index = _small_index(cluster, text, cancel) or read_index(cluster)
     owners = index.find(text)
     if not address:
         if not owners:
@@ -170,7 +170,7 @@ def whois(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> Whois
 
 def _small_index(cluster: Cluster, text: str, cancel: Cancel | None) -> OwnerIndex | None:
     """Return an index that answers for an address or for ``NAMESPACE/NAME``; None if that takes all pods."""
-    if not cluster.live or cluster.options.is_long_lived or cluster.cache.peek("inventory"):
+    if not cluster.live or cluster.options.is_long_lived or cluster.known_inventory():
         return None
     if address := canonical(text):
         return _address_index(cluster, address, cancel)

@@ -115,7 +115,7 @@ def kick(cluster: Cluster, plan: KickPlan) -> list[RaftMember]:
     The confirmation may have taken minutes, so the plan is checked again. Raises UnsafeKickError.
     """
     plan_kick(cluster, plan.database, plan.server_id)
-    cluster.cache.forget(("leader", plan.database))
+    cluster.forget_leader(plan.database)
     leader = cluster.leader(plan.database)
     appctl = ("ovn-appctl", "-T", "20", "-t", control_socket(plan.database))
     run = cluster.run(

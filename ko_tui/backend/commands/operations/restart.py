@@ -89,7 +89,7 @@ def _restart_component(waiter: Waiter, component: str, method: RestartMethod) ->
     else:
         state = waiter.restart(resource, component, utc_time(time.time()), down=down)
     waiter.on_text(str(state))
-    waiter.cluster.cache.forget()
+    waiter.cluster.forget()
     if component == CENTRAL:
         waiter.on_text(tr("ovn-central: waiting for a leader of both databases"))
         advice = tr("See ko-tui status for all members, and the ovn-central logs.")
@@ -100,7 +100,7 @@ def _restart_component(waiter: Waiter, component: str, method: RestartMethod) ->
 def _missing_leader(cluster: Cluster) -> str:
     """Return which database has no leader and why, or "" if both have one."""
     for database in DATABASES:
-        cluster.cache.forget(("leader", database), ("pods", (CENTRAL,)))
+        cluster.forget_leader(database)
         try:
             leader = cluster.leader(database)
             problem = "" if leader.certain else leader.why

@@ -136,7 +136,7 @@ def _choose_nodes(model: Model, scope: StatusScope, schedule: Schedule) -> NodeC
 
 def _central_budget(cluster: Cluster, schedule: Schedule, scope: StatusScope) -> Budget:
     """Return the reads in ovn-central and in gateways whose turn has come. Raises KoError."""
-    pods = cluster.app_pods(CENTRAL, max_age=2.0)
+    pods = cluster.current_pods(CENTRAL)
     version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
     due = schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version)
     if scope.nodes or scope.queried == "none":

@@ -30,13 +30,14 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.simulator import load_for_trace, update_southbound
 from ko_tui.backend.network.control_plane.raft_state import are_all_down
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.nodes.kernel import NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
-from ko_tui.backend.paths.trace.simulator_cache import TRACE_AGE, load_simulator
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database, Table
@@ -45,7 +46,6 @@ from ko_tui.util.clock import now
 PAUSE_FACTOR = 9  # after tracing, wait this many times its CPU time, so that it takes a tenth of a core
 FREE_SECONDS = 1.0  # of CPU time, after which no pause is needed: refreshes are further apart
 STRICT_SECONDS = 60.0  # between traces in strict mode, where each change means a download
-_KEY = "traced connections"
 
 
 class Traced(Struct, frozen=True):
@@ -64,10 +64,14 @@ class Traced(Struct, frozen=True):
         return bool(self.tables) and all(map(is_, deciding_tables(southbound), self.tables))
 
 
+class _Traces(Struct):
+    last: Traced | None = None
+
+
 def last_connections(cluster: Cluster) -> Cached[PodConnections] | None:
     """Return the last result of :func:`current_traces` with the time at which it was current, or None."""
-    cached = cluster.cache.peek(_KEY)
-    return Cached(cached.value.connections, cached.value.confirmed_at) if cached else None
+    last = session_state(cluster, _Traces).last
+    return Cached(last.connections, last.confirmed_at) if last else None
 
 
 @background_work()
@@ -85,9 +89,8 @@ def current_traces(
     They are traced again only after a change and a pause. Commands run only on nodes on which ``health`` shows a
     fault. Work that ``is_repeated`` leaves out a large cluster in strict mode, where each change means a download.
     """
-    is_whole = is_source is any_endpoint
-    cached = cluster.cache.peek(_KEY) if is_whole else None
-    last: Traced = cached.value if cached else Traced(PodConnections(), 0.0)
+    traces = session_state(cluster, _Traces) if is_source is any_endpoint else _Traces()
+    last = traces.last or Traced(PodConnections(), 0.0)
     if now() < last.pause_until:
         return last
     downloads = is_repeated and cluster.live and cluster.options.mode == STRICT
@@ -105,8 +108,7 @@ def current_traces(
         traced = Traced(PodConnections(not_checked=error.what, is_error=is_error), now())
     if isinstance(traced, Crash):
         traced = Traced(PodConnections(not_checked=traced.title, is_error=True, crashes=[traced]), now())
-    if is_whole:
-        cluster.cache.put(_KEY, replace(traced, tracer=None))
+    traces.last = replace(traced, tracer=None)
     return traced
 
 
@@ -133,7 +135,7 @@ def _settled(
     if is_settled or (cancel or Cancel()).wait(cluster.options.timing.settle):
         return traced
     with fresh_facts(), question():
-        cluster.database("sb", cancel=cancel, max_age=TRACE_AGE)
+        update_southbound(cluster, cancel)
         again = _current(cluster, health, traced, is_source, cancel)
     return _without_new_failures(again, traced.connections)
 
@@ -164,7 +166,7 @@ def _current(
     tables = deciding_tables(replica.value.database)
     is_unchanged = last.has_tables_of(replica.value.database)
     if last.tables and not is_unchanged:
-        cluster.cache.forget("inventory")  # a port with new addresses must not be traced with the old ones
+        cluster.forget_inventory()  # a port with new addresses must not be traced with the old ones
     endpoints = cluster.inventory(cancel=cancel).endpoints
     pause = STRICT_SECONDS if cluster.options.mode == STRICT else 0.0
     confirmed_at = now() - replica.value.delay
@@ -176,7 +178,7 @@ def _current(
     if is_unchanged and not doubts(cluster) and problems == last.problems and endpoints == last.endpoints:
         return replace(last, confirmed_at=confirmed_at, endpoints=endpoints, pause_until=now() + pause)
     cpu_before = time.thread_time()
-    load_simulator(cluster, cancel=cancel, max_age=TRACE_AGE)
+    load_for_trace(cluster, cancel)
     tracer = new_tracer(cluster, health, cancel)
     connections = with_problems(trace_connections(cluster, tracer, is_source), CheckResult(problems))
     seconds = time.thread_time() - cpu_before

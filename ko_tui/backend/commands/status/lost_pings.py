@@ -12,6 +12,7 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.findings import unread_finding
+from ko_tui.backend.model.session_state import Explanations, state_since_refresh
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.pinger import PingerProblem
 from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
@@ -21,8 +22,9 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.verdict import Verdict
 
-EXAMINED_SECONDS = 120.0  # for which an open screen keeps the trace of a failure that lasts
-_KEY = "examined ping"
+
+class _Traces(Explanations[Finding]):
+    """The trace of each connection on which a pinger fails."""
 
 
 def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: CheckResult) -> list[Finding]:
@@ -35,17 +37,15 @@ def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: C
     first = next(
         (item for item in findings if (item.key, item.object) in losses and not is_consequence(item)), None
     )
+    traces = state_since_refresh(cluster, _Traces)
+    traces.keep_only(loss.connection for loss in losses.values())
     if first is None:
-        cluster.cache.put(_KEY, {})
         return list(findings)
     connection = losses[first.key, first.object].connection
-    traces: dict[Sequence[str], Finding] = cluster.cache.get(_KEY, dict, max_age=EXAMINED_SECONDS).value
-    if connection not in traces:
-        outcome = run_check(_trace, cluster, first.key, connection)
-        if isinstance(outcome, Crash):
-            return [*findings, outcome]
-        traces[connection] = outcome
-    return [_with_trace(item, traces[connection]) if item is first else item for item in findings]
+    traced = traces.of(connection, lambda: run_check(_trace, cluster, first.key, connection))
+    if isinstance(traced, Crash):
+        return [*findings, traced]
+    return [_with_trace(item, traced) if item is first else item for item in findings]
 
 
 def _trace(cluster: Cluster, key: str, connection: Sequence[str]) -> Finding:

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import kubectl_line
-from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.status.collect import collect_health
@@ -19,16 +18,14 @@ from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model.database_log.changes import changes_since
+from ko_tui.backend.model.database_log.log import DatabaseLog, unread_seconds
 from ko_tui.backend.model.nodes import CONTROLLER_STATUS, COUNT_FLOWS
+from ko_tui.backend.model.session_state import session_state, share_status, shared_status
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.model.state.members import member_commands
 from ko_tui.backend.model.state.northd import NORTHD_STATUS
-from ko_tui.ovn.explain.changes import ObjectChange
-
-HEALTH_AGE = 9.0  # seconds
-STRICT_HEALTH_AGE = 60.0  # in strict mode, where the databases are not followed
-_HEALTH_KEY = "health"
-_CHANGES_KEY = "recent changes"
+from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
+from ko_tui.ovn.ovsdb.database import Database
 
 Period = tuple[float, float]
 """A start and an end, as Unix times."""
@@ -57,14 +54,13 @@ def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
     """Return the state of a cluster with its last traced connections. Raises KoError if it is unreachable."""
     health = None if cluster.is_past else collect_health(cluster, cancel=cancel)
     if health is not None:
-        cluster.cache.put(_HEALTH_KEY, health)
+        share_status(cluster, health)
     return with_last_connections(cluster, Overview(cluster_now(cluster), health, collected=health))
 
 
 def recent_health(cluster: Cluster, cancel: Cancel | None) -> Cached[Health]:
     """Return the state that a screen has just read, or else a new one. Raises KoError."""
-    max_age = STRICT_HEALTH_AGE if cluster.options.mode == STRICT else HEALTH_AGE
-    return cluster.cache.get(_HEALTH_KEY, lambda: collect_health(cluster, cancel=cancel), max_age=max_age)
+    return shared_status(cluster, lambda: collect_health(cluster, cancel=cancel))
 
 
 def trace_overview(cluster: Cluster, overview: Overview, cancel: Cancel | None = None) -> None:
@@ -83,23 +79,26 @@ def with_last_connections(cluster: Cluster, overview: Overview) -> Overview:
     )
 
 
+class _LogReads(Struct):
+    last: tuple[Database | None, ChangeSet, DatabaseLog] | None = None
+
+
 def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChanges:
     """Return the changes up to the time of the cluster. Raises KoError, also if the log is too large."""
-    replica = cluster.cache.peek(("replica", "nb")) if cluster.live else None
-    last = cluster.cache.peek(_CHANGES_KEY)
+    replica = cluster.known_replica("nb") if cluster.live else None
+    reads = session_state(cluster, _LogReads)
+    last = reads.last
     end = cluster_now(cluster)
-    if replica and last and last.value[0] is replica.value.database:  # the status has seen no write since
-        _, changes, log = last.value
+    if replica and last and last[0] is replica.value.database:  # the status has seen no write since
+        _, changes, log = last
         end -= replica.age
     else:
         changes, log = changes_since(cluster, limit=SMALL_MB, cancel=cancel)
-        latest = cluster.cache.peek(("replica", "nb")) if cluster.live else None
+        latest = cluster.known_replica("nb") if cluster.live else None
         if latest and latest.value.size == log.size:  # the log may have made the first copy
             replica = latest
-        cluster.cache.put(_CHANGES_KEY, (replica.value.database if replica else None, changes, log))
-        end = cluster_now(cluster)
-        if cluster.live and (cached := cluster.cache.peek(("history", "nb"))) is not None:
-            end -= cached.age  # later changes have not been read
+        reads.last = (replica.value.database if replica else None, changes, log)
+        end = cluster_now(cluster) - unread_seconds(cluster, "nb")
     # The log covers the time from its start to its end, except for its gaps.
     edges = [log.history.since, *(edge for gap in log.history.gaps for edge in gap), end]
     covered = list(zip(edges[::2], edges[1::2], strict=True))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import EVENTS
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.session_state import Explanations, state_since_refresh
 from ko_tui.backend.model.state.pod_events import last_network_event
 from ko_tui.backend.model.state.pod_messages import controller_errors, is_failed_attempt
 from ko_tui.backend.model.unread import read_or
@@ -24,7 +25,6 @@ from ko_tui.ovn.ovsdb.database import NULL
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.util.escaping import utc_time
 
-EVIDENCE_AGE = 300.0  # seconds for which an open screen keeps what it has read for a difference
 MAX_EXPLAINED = 5  # findings for which the logs and events are searched
 MAX_QUOTE = 200  # characters of a command or a log line
 _OWN_WRITERS = ("", "ovn-northd")  # kube-ovn-controller gives its transactions no comment
@@ -41,11 +41,15 @@ class _Evidence(NamedTuple):
     has_history: bool = False
 
 
+class _KnownEvidence(Explanations[_Evidence]):
+    """The evidence of each difference."""
+
+
 def with_evidence(
     cluster: Cluster, findings: Sequence[Finding], differences: Sequence[Difference]
 ) -> list[Finding]:
     """Return the findings. The first few about differences get the evidence of their first difference."""
-    _forget_ended(cluster, differences)
+    state_since_refresh(cluster, _KnownEvidence).keep_only(item.identity for item in differences)
     faults = {(item.key, item.label, item.case): item for item in reversed(differences) if item.is_fault}
     explained: dict[Finding, Finding] = {}
     for finding in findings:
@@ -58,7 +62,7 @@ def with_evidence(
 def _add_evidence(cluster: Cluster, finding: Finding, difference: Difference) -> Finding:
     """Return a finding with the time of the last write (the fact ``since``), and the controller's complaint."""
     read = partial(_read_evidence, cluster, difference)
-    evidence = cluster.cache.get(("drift evidence", difference.identity), read, max_age=EVIDENCE_AGE).value
+    evidence = state_since_refresh(cluster, _KnownEvidence).of(difference.identity, read)
     edited_at = difference.changed_at
     written_at = utc_time(evidence.written_at) if evidence.written_at else ""
     sentences = [finding.evidence]
@@ -95,15 +99,6 @@ def _retry_advice(finding: Finding, owner: ObjectRef, *, is_certain: bool) -> st
         "help: {command}",
         command=kubectl_command("describe", owner.kind, owner.path),
     )
-
-
-def _forget_ended(cluster: Cluster, differences: Iterable[Difference]) -> None:
-    """Forget the evidence of all but these differences. One that comes back has a new cause."""
-    lasting = {("drift evidence", difference.identity) for difference in differences}
-    earlier = cluster.cache.peek("drift evidence")
-    if ended := earlier.value - lasting if earlier else ():
-        cluster.cache.forget(*ended)
-    cluster.cache.put("drift evidence", lasting)
 
 
 def _read_evidence(cluster: Cluster, difference: Difference) -> _Evidence:

@@ -6,15 +6,14 @@ share of the others. An open screen keeps what it has read, and renews it in tur
 
 from __future__ import annotations
 
-import math
 import random
 import threading
 from collections.abc import Collection, Hashable, Mapping, Sequence
-from functools import partial
 
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.session_state import state_since_refresh
 from ko_tui.util.clock import now
 
 MAX_NODES = 16  # that one status queries
@@ -67,7 +66,6 @@ class Schedule:
 
     def __init__(self, *, shares_execs: bool = True) -> None:
         self._shares_execs = shares_execs
-        self.began = now()
         self.node_count = 0
         self._lock = threading.Lock()
         self._nodes = _Turns()
@@ -162,11 +160,7 @@ class Schedule:
 
 def session_schedule(cluster: Cluster) -> Schedule:
     """Return the schedule that lasts as long as the session. A refresh by the user restarts it."""
-    cached = cluster.cache.peek("status schedule")
-    if cached is not None and cached.value.began < cluster.cache.renewed_at:
-        cluster.cache.forget("status schedule")
-    create = partial(Schedule, shares_execs=cluster.runner.runs_batches)
-    return cluster.cache.get("status schedule", create, max_age=math.inf).value
+    return state_since_refresh(cluster, Schedule, shares_execs=cluster.runner.runs_batches)
 
 
 def _shuffled(nodes: Collection[str]) -> list[str]:

@@ -11,16 +11,16 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NODES
 from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.model.events import node_warnings
 from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.nodes import CHASSIS_AGE
+from ko_tui.backend.model.nodes import current_chassis
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.chassis import ChassisTable, read_chassis
+from ko_tui.backend.model.state.chassis import ChassisTable
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.nodes.kernel import NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
-from ko_tui.backend.network.objects.events import node_warnings
 
 
 def node_versions(cluster: Cluster) -> dict[str, object]:
@@ -31,7 +31,7 @@ def node_versions(cluster: Cluster) -> dict[str, object]:
     warnings = defaultdict(set)
     for event in read_or((), node_warnings, cluster):
         warnings[event.object_key].add(event.metadata.name)
-    chassis = read_or(ChassisTable((), 0.0), read_chassis, cluster, CHASSIS_AGE).by_node
+    chassis = read_or(ChassisTable((), 0.0), current_chassis, cluster).by_node
     return {
         node.name: (
             {condition.type for condition in node.conditions if condition.is_true},
@@ -56,12 +56,7 @@ def suspect_nodes(cluster: Cluster, problems: Sequence[Problem]) -> list[str]:
     """
     served = {pod.node for pod in _node_pods(cluster, *OVS_LABELS) if pod.is_ready}
     suspects = [
-        *(
-            name
-            for chassis in read_chassis(cluster, CHASSIS_AGE).local
-            if chassis.lag
-            for name in chassis.node_names
-        ),
+        *(name for chassis in current_chassis(cluster).local if chassis.lag for name in chassis.node_names),
         *(
             node
             for problem in sorted(problems, key=lambda problem: problem.key.startswith("node."))
@@ -87,4 +82,4 @@ def faulty_nodes(health: Health) -> set[str]:
 
 def _node_pods(cluster: Cluster, *apps: str) -> list[Pod]:
     # The query of each node reports a failure.
-    return [Pod(pod) for pod in read_or((), cluster.app_pods, *apps, max_age=2.0)]
+    return [Pod(pod) for pod in read_or((), cluster.current_pods, *apps)]

@@ -7,7 +7,6 @@ process.
 from __future__ import annotations
 
 import hashlib
-import math
 from collections.abc import Sequence
 
 import msgspec
@@ -15,6 +14,7 @@ import msgspec
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.commands.status.model import Health, LagPeriod, LeaderTerm, Timeline
+from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.network.control_plane.raft_state import leads
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import locked, replace_file, state_path
@@ -29,10 +29,14 @@ _Timelines = dict[str, Timeline]
 _DECODER = json_decoder(_Timelines)
 
 
+class _SessionTimelines(dict[str, Timeline]):
+    """The timelines by cluster, in case their file cannot be written."""
+
+
 def record_timeline(cluster: Cluster, health: Health) -> Timeline:
     """Add a status to the timeline of its cluster, and return that timeline."""
     cluster_id = hashlib.sha256(f"{cluster.info.label}\n{cluster.info.server}".encode()).hexdigest()[:16]
-    in_memory: _Timelines = cluster.cache.get("timelines", dict, max_age=math.inf).value
+    in_memory = session_state(cluster, _SessionTimelines)
     path = state_path() / FILE_NAME
     try:
         with locked(path, wait=True) as has_lock:

@@ -124,7 +124,7 @@ class Application:
         source: Any = CopiedSource(self._cluster.source, {}, dict(self.objects))
         with closing(Cluster(source, self._cluster.options)) as changed:
             if all(resource != Pod.resource for resource, _ in self.objects):
-                changed.cache.get("inventory", self._cluster.inventory)
+                changed.use_inventory(self._cluster.inventory())
             yield changed
 
     def _write(self, cluster: Cluster, step: _Step) -> bool:

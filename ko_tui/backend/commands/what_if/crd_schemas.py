@@ -13,11 +13,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import CRDS
 from ko_tui.backend.model.names.kinds import CUSTOM_GROUPS
+from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 
-_CACHE_SECONDS = 60.0
 _TYPES: Mapping[str, tuple[type, ...]] = {
     "object": (dict,),
     "array": (list,),
@@ -29,25 +29,22 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
 _MAX_INTEGER = 2**63 - 1
 
 
+@object_fact
 def spec_schema(cluster: Cluster, kind: str) -> Mapping[str, Any] | None:
     """Return the OpenAPI schema of a kind's spec; None for a built-in kind, or if its CRD cannot be read."""
     resource = KINDS[kind].resource
     if resource.group not in CUSTOM_GROUPS:
         return None
-
-    def fetch() -> Mapping[str, Any] | None:
-        try:
-            definition = cluster.source.get(CRDS, "", f"{resource.plural}.{resource.group}")
-        except ClusterError:
-            return None
-        for version in definition.spec.get("versions") or ():
-            if version.get("name") == resource.version:
-                root = (version.get("schema") or {}).get("openAPIV3Schema") or {}
-                schema: Mapping[str, Any] | None = (root.get("properties") or {}).get("spec")
-                return schema
+    try:
+        definition = cluster.source.get(CRDS, "", f"{resource.plural}.{resource.group}")
+    except ClusterError:
         return None
-
-    return cluster.cache.get(("spec schema", kind), fetch, max_age=_CACHE_SECONDS).value
+    for version in definition.spec.get("versions") or ():
+        if version.get("name") == resource.version:
+            root = (version.get("schema") or {}).get("openAPIV3Schema") or {}
+            schema: Mapping[str, Any] | None = (root.get("properties") or {}).get("spec")
+            return schema
+    return None
 
 
 def check_schema(field: ManifestField, schema: Mapping[str, Any]) -> None:

@@ -27,7 +27,7 @@ from ko_tui.backend.commands.what_if.validation import (
 from ko_tui.backend.commands.what_if.writers import WRITERS
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import join_first, unread_finding
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.controller import controller_flags, use_flags
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.network.writers.manifests import (
@@ -227,7 +227,7 @@ class _Planner:
         """Provide the cluster with the objects that are in the plan so far."""
         source: Any = CopiedSource(self._source, {}, self.plan.objects)
         with closing(Cluster(source, self._cluster.options)) as changed:
-            changed.cache.get("controller flags", lambda: controller_flags(self._cluster))
+            use_flags(changed, controller_flags(self._cluster))
             yield ValidationContext(changed, manifest, candidates, self._release)
 
     @contextmanager

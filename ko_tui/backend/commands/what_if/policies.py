@@ -8,6 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.acls import DIRECTIONS
@@ -23,7 +24,6 @@ from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.i18n import tr
 from ko_tui.ovn.row_names import PolicyNames
 
-_CACHE_SECONDS = 10
 _Writer = Callable[[Cluster, ObjectManifest, NorthboundTransaction], None]
 
 
@@ -40,9 +40,10 @@ def policy_to_write(kind: str, item: KubeObject) -> Policy:
         raise UnsupportedChangeError(error.reason, tr("Its effect is unknown.")) from None
 
 
+@object_fact
 def workloads_of(cluster: Cluster) -> Workloads:
     """Return all pods of a changed cluster. The policies of one change share their selections."""
-    return cluster.cache.get("workloads", lambda: Workloads(Model(cluster)), max_age=_CACHE_SECONDS).value
+    return Workloads(Model(cluster))
 
 
 def empty_peer_notes(policy: Policy, workloads: Workloads, providers: Set[str] | None = None) -> list[str]:

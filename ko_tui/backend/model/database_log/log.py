@@ -84,10 +84,21 @@ def read_database_logs(cluster: Cluster, *, cancel: Cancel | None = None) -> tup
     return north, south
 
 
+def use_log(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> None:
+    """Give a copy of a cluster the log of its original."""
+    cluster.cache.put(log_cache_key(database), log)
+
+
+def unread_seconds(cluster: Cluster, database: DatabaseName) -> float:
+    """Return for how long a live database may have been written since its log was read."""
+    cached = cluster.cache.peek(log_cache_key(database))
+    return cached.age if cached and cluster.live else 0.0
+
+
 def _is_outgrown(cluster: Cluster, database: DatabaseName) -> bool:
     """Return whether the copy in memory has later transactions than the cached log, and is small enough to reread."""
     log = cluster.cache.peek(log_cache_key(database))
-    replica = cluster.cache.peek(("replica", database))
+    replica = cluster.known_replica(database)
     if log is None or replica is None or replica.value.file is None or replica.taken_at <= log.taken_at:
         return False
     size: int = replica.value.file.size

@@ -41,6 +41,11 @@ class NorthboundRows(NbRows):
         self._max_age = max_age
         self._required = required
 
+    @classmethod
+    def fresh(cls, cluster: Cluster) -> NorthboundRows:
+        """Return rows that show every earlier write."""
+        return cls(cluster, 0.0)
+
     def policy_of(self, kind: str, namespace: str, port_group: str) -> ObjectRef | None:
         """Return the existing policy of a kind with this port group, or None."""
         return objects_by_port_group(self._cluster, kind, namespace or None).get(port_group)

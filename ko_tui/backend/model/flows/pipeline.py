@@ -143,7 +143,7 @@ def build_pipelines(
 def cached_endpoints(cluster: Cluster) -> Sequence[Endpoint]:
     """Return the endpoints that are available without a request to the cluster. There may be none."""
     if cluster.live:
-        cached = cluster.cache.peek("inventory")
+        cached = cluster.known_inventory()
         return cached.value.endpoints if cached is not None else ()
     try:
         return cluster.inventory().endpoints

@@ -155,7 +155,7 @@ def known_names(cluster: Cluster, source: Endpoint, destination: Endpoint) -> Ob
 
 def cached_names(cluster: Cluster, source: Endpoint, destination: Endpoint) -> ObjectNames:
     """Return the names of ports and addresses that need no request: of both endpoints, and of a cached inventory."""
-    inventory = cluster.cache.peek("inventory")
+    inventory = cluster.known_inventory()
     if inventory is None:
         return trace_names((source, destination), vpc=source.vpc)
     endpoints = inventory.value.endpoints
@@ -176,7 +176,7 @@ def _is_named(endpoint: Endpoint, names: ObjectNames) -> bool:
 
 def known_port(cluster: Cluster, port: str) -> Endpoint | None:
     """Return the endpoint of a logical port if the cached inventory has it."""
-    inventory = cluster.cache.peek("inventory")
+    inventory = cluster.known_inventory()
     if inventory is None:
         return None
 
@@ -449,9 +449,7 @@ def owners_of_address(cluster: Cluster, address: str, namespace: str) -> list[En
 
 def _has_inventory(cluster: Cluster) -> bool:
     """Return whether all pods were listed for this very command, or cannot change."""
-    return cluster.cache.peek("inventory") is not None and not (
-        cluster.live and cluster.options.is_long_lived
-    )
+    return cluster.known_inventory() is not None and not (cluster.live and cluster.options.is_long_lived)
 
 
 def _nics_with_pod_ip(cluster: Cluster, address: str) -> list[Endpoint]:
@@ -459,7 +457,7 @@ def _nics_with_pod_ip(cluster: Cluster, address: str) -> list[Endpoint]:
     if getattr(cluster.source, "files", None):  # database files have ports in place of pods
         ports = read_or(None, cluster.inventory)
         return [port for port in ports.endpoints if address in port.ips] if ports else []
-    inventory = cluster.cache.peek("inventory")
+    inventory = cluster.known_inventory()
     if inventory is None or not _has_inventory(cluster):
         pods = read_or((), cluster.objects, PODS, field_selector=f"status.podIP={address}")
         return [nic for pod in pods for nic in nics_at_the_time(cluster, pod)]

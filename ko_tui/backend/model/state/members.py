@@ -87,7 +87,7 @@ def probe_members(cluster: Cluster, database: DatabaseName) -> list[RaftMember]:
 
     Each query gets its whole time limit, however fast the other members are.
     """
-    pods = cluster.app_pods(CENTRAL, max_age=2.0)
+    pods = cluster.current_pods(CENTRAL)
     return members_in(query_pods(cluster, pods, member_commands(database)), database)
 
 

@@ -19,8 +19,9 @@ from ko_tui.ovn.addresses import canonical_port_entry, canonical_text, in_networ
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row, many
 
-BINDINGS_KEY = "port-bindings"  # in the cache
+_KEY = "port-bindings"  # in the cache
 MAX_AGE = 30.0  # seconds, for all ports
+TUNNEL_KEY_AGE = 600.0  # seconds; a port keeps its key
 SINGLE_PORT_AGE = 5.0  # seconds
 ON_A_NODE = frozenset({"", "l3gateway", "l2gateway", "chassisredirect", "virtual", "external"})
 """The types of port that carry packets only after a chassis has claimed them."""
@@ -243,14 +244,14 @@ def port_bindings(
 
     def fetch() -> PortBindings:
         origin = _read_table(cluster, max_age) if contents is None else contents.table(_ALL_PORTS.table)
-        if (previous := cluster.cache.peek(BINDINGS_KEY)) is not None and previous.value.origin is origin:
+        if (previous := cluster.cache.peek(_KEY)) is not None and previous.value.origin is origin:
             return cast("PortBindings", previous.value)
         rows = origin.rows(_COLUMNS) if isinstance(origin, Table) else origin
         newer_addresses = {} if cluster.live else _northbound_addresses(cluster)
         return PortBindings(_bindings(cluster, rows, newer_addresses), origin)
 
     cached_age = max_age if cluster.live else inf
-    return cluster.cache.get(BINDINGS_KEY, fetch, max_age=cached_age if contents is None else 0.0).value
+    return cluster.cache.get(_KEY, fetch, max_age=cached_age if contents is None else 0.0).value
 
 
 def _read_table(cluster: Cluster, max_age: float) -> Table | list[Row]:
@@ -263,7 +264,7 @@ def _read_table(cluster: Cluster, max_age: float) -> Table | list[Row]:
 def current_bindings(cluster: Cluster, names: Iterable[str]) -> PortBindings:
     """Return the logical ports of a cluster, with the ports ``names`` up to date. Raises ClusterError."""
     bindings = port_bindings(cluster)
-    cached = cluster.cache.peek(BINDINGS_KEY)
+    cached = cluster.cache.peek(_KEY)
     if not cluster.live or cached is None or cached.age < SINGLE_PORT_AGE:
         return bindings
     ports = dict(bindings.ports)
@@ -370,3 +371,21 @@ def _ip_addresses(entries: Iterable[str]) -> tuple[str, ...]:
 def _canonical(text: str) -> str:
     """Return an IP address in its canonical form, with any prefix length; "" for other text."""
     return canonical_text(text) if packed(text.partition("/")[0]) else ""
+
+
+def last_bindings(cluster: Cluster) -> PortBindings | None:
+    """Return the last result of :func:`port_bindings`, or None. Nothing is read."""
+    cached = cluster.cache.peek(_KEY)
+    return cached.value if cached else None
+
+
+def forget_bindings(cluster: Cluster) -> None:
+    """Make :func:`port_bindings` read the table again."""
+    cluster.cache.forget(_KEY)
+
+
+def port_with_key(cluster: Cluster, datapath: str, tunnel_key: int) -> str:
+    """Return the port with a tunnel key in the datapath with a UUID, or "". Raises ClusterError."""
+    where = (f"tunnel_key={tunnel_key}", f"datapath={datapath}")
+    rows = cluster.rows("sb", "Port_Binding", ("logical_port",), where=where, max_age=TUNNEL_KEY_AGE).value
+    return str(rows[0]["logical_port"]) if rows else ""

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from functools import partial
 from typing import ClassVar
 
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.pods import CENTRAL, why_not_running
-from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import DatabaseName
@@ -20,12 +18,12 @@ from ko_tui.backend.access.source import (
     advice_for_inconclusive,
     is_inconclusive,
 )
-from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.central import query_daemons
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.members import PodRuns, RaftMember, member_commands, members_in, query_pods
+from ko_tui.backend.model.state.members import RaftMember, members_in
 from ko_tui.backend.model.state.northd import NORTHD_STATUS
-from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.raft_state import accepts_writes
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
@@ -53,26 +51,12 @@ class NorthdHealth(Struct, frozen=True):
 @fact("components")
 def central_pods(model: Model) -> Sequence[Pod]:
     """Return the pods of ovn-central, ready or not."""
-    return list(map(Pod, model.cluster.app_pods(CENTRAL, max_age=2.0)))
+    return list(map(Pod, model.cluster.current_pods(CENTRAL)))
 
 
 def central_namespace(model: Model) -> str:
     """Return the namespace of ovn-central, which can differ from that of Kube-OVN."""
     return next((pod.namespace for pod in central_pods(model)), model.cluster.central_namespace)
-
-
-def query_daemons(model: Model, *needed: str) -> Sequence[PodRuns]:
-    """Return what the daemons of the budget report, if the ``needed`` ones are among them. Raises KoError."""
-    daemons = (model.budget or Budget()).daemons
-    if not set(needed).issubset(daemons):
-        raise SkippedError
-    commands: list[tuple[str, ...]] = []
-    for daemon in daemons:
-        commands += [NORTHD_STATUS] if daemon == "northd" else member_commands(daemon)
-    cluster = model.cluster
-    query = partial(query_pods, cluster, cluster.app_pods(CENTRAL, max_age=2.0), commands)
-    max_age = model.central_max_age("daemons", THIS_QUESTION)
-    return cluster.cache.get((query_daemons, daemons), query, max_age=max_age).value
 
 
 @fact("components")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from functools import partial
+from threading import Lock
 from typing import Self
 
 from msgspec import Struct
@@ -21,6 +21,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.state.clock import (
     STARTUP_SECONDS,
     scheduled_seconds,
@@ -36,7 +37,6 @@ from ko_tui.i18n import N_, format_duration, tr
 
 SUSPECT_AGE = 30.0  # seconds; an older lease may still be renewed, by a pod whose clock is behind
 RENEWAL_SECONDS = 10.0  # a running controller renews its lease within this time
-RECHECK_SECONDS = 3600.0  # until a lease that was not renewed is watched again
 POLL_SECONDS = 0.5
 STALE_LEASE_SECONDS = 60.0  # kube-ovn-controller renews its lease every few seconds
 
@@ -151,11 +151,26 @@ def controller_leases(model: Model) -> Sequence[LeaseHealth]:
         return []
     age = seconds_since(cluster, spec.renew_time) if spec.renew_time else None
     lease = LeaseHealth(CONTROLLER, spec.holder_identity, age, spec.lease_duration_seconds or 15)
-    if cluster.live and age and age > SUSPECT_AGE:
-        wait = partial(_wait_for_renewal, cluster, spec.renew_time)
-        if cluster.cache.get(("lease", spec.renew_time), wait, max_age=RECHECK_SECONDS).value:
-            return [replace(lease, age=0.0, behind=age)]
+    watch = session_state(cluster, _LeaseWatch)
+    if cluster.live and age and age > SUSPECT_AGE and watch.is_renewed(cluster, spec.renew_time):
+        return [replace(lease, age=0.0, behind=age)]
     return [lease]
+
+
+class _LeaseWatch:
+    """Waits only once for each renewal time."""
+
+    def __init__(self) -> None:
+        self._lock = Lock()
+        self._renew_time = ""
+        self._is_renewed = False
+
+    def is_renewed(self, cluster: Cluster, renew_time: str) -> bool:
+        with self._lock:
+            if renew_time != self._renew_time:
+                self._is_renewed = _wait_for_renewal(cluster, renew_time)
+                self._renew_time = renew_time
+            return self._is_renewed
 
 
 def _wait_for_renewal(cluster: Cluster, renew_time: str) -> bool:

@@ -24,6 +24,7 @@ from ko_tui.backend.access.source import EVENTS, ForbiddenError, PodRef
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import unready_nodes
+from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
 from ko_tui.backend.model.state.daemon_logs import TAIL
 from ko_tui.backend.model.state.pod_events import pending_pods
@@ -42,7 +43,6 @@ MIN_RESTARTS = 3
 RETRY_SECONDS = 60.0  # until the log of a running container, or one that could not be read, is read again
 POD_EVENT_REASONS = ("Unhealthy", "FailedMount", "FailedCreatePodSandBox", "FailedPostStartHook")
 """The warnings of the kubelet that the status of a pod does not repeat."""
-_CACHE_KEY = "failed pods"
 _CREATING = ("", "ContainerCreating", "PodInitializing")
 _TIMESTAMP = regex(r"(?m)^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+) ")
 _LOG_IS_GONE = (
@@ -99,6 +99,10 @@ class _Details(NamedTuple):
     pod: FailedPod
 
 
+class _KnownFailures(Struct):
+    details: Mapping[FailedPod, _Details] = {}
+
+
 @fact("components")
 def all_failed_pods(model: Model) -> Sequence[FailedPod]:
     """Return up to MAX_PODS pods of each component that fail, those on the nodes of the budget first."""
@@ -111,16 +115,15 @@ def all_failed_pods(model: Model) -> Sequence[FailedPod]:
     with suppress(ForbiddenError):  # the part of the status that lists them reports this
         pods[GATEWAY] = list(filter(_is_gateway, pending_pods(cluster)))
     failed = [pod for name in pods for pod in _failed_of_component(model, name, pods[name])]
-    cached = cluster.cache.peek(_CACHE_KEY)
-    known: Mapping[FailedPod, _Details] = cached.value if cached else {}
+    known = session_state(cluster, _KnownFailures)
 
     def read(pod: FailedPod) -> _Details:
-        details = known.get(pod)
+        details = known.details.get(pod)
         return details if details and now() < details.expires_at else _read_details(cluster, pod)
 
     outcomes = map_parallel(failed, read, cancel=current_cancel())
     details = {pod: outcome for pod, outcome in outcomes if isinstance(outcome, _Details)}
-    cluster.cache.put(_CACHE_KEY, details)
+    known.details = details
     return [details[pod].pod if pod in details else pod for pod in failed]
 
 

@@ -9,7 +9,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from typing import Self
 
 from ko_tui.backend.access.cluster.trends import Trend
-from ko_tui.backend.access.replicas.database_size import SIZE_AGE, max_flows
+from ko_tui.backend.model.central import logical_flow_count, mac_binding_count
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
@@ -99,24 +99,6 @@ class Elections(Growth, frozen=True):
     advice = N_(
         "Check the disks and the load of the ovn-central nodes; a longer election timer may be needed."
     )
-
-
-@fact(N_("MAC bindings"))
-def mac_binding_count(model: Model) -> int:
-    """Return the number of rows in MAC_Binding."""
-    return len(model.cluster.rows("sb", "MAC_Binding", ("_uuid",), max_age=SIZE_AGE).value)
-
-
-@fact(N_("logical flows"))
-def logical_flow_count(model: Model) -> int | None:
-    """Return the number of logical flows. On a live cluster it is an upper bound: counting can block the SB leader."""
-    if model.cluster.live:
-        return max_flows(model.cluster, model.central_max_age("size", SIZE_AGE))
-    from ko_tui.backend.model.flows.logical import (
-        flow_counts,
-    )  # slow to import, and only needed for a snapshot
-
-    return sum(flow_counts(model.cluster).value.values())
 
 
 def leader_term(members: Iterable[RaftMember]) -> int | None:

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from typing import Self
 
-from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
-from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.findings import summarize
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.rows import whole_northbound
+from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS, AddressColumn
@@ -21,7 +22,6 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.rows import Row
 
-_STRICT_AGE = 240.0  # seconds; in strict mode, each update of the copy is a download
 # What ovn-northd does, and the valid form, by the case of the column.
 _TEXTS = {
     "policy_hop": (
@@ -109,7 +109,7 @@ def check_row_addresses(model: Model, subject: NorthboundRows) -> Sequence[Inval
     """Check that ovn-northd can parse each address."""
     cluster = model.cluster
     try:
-        database = cluster.database("nb", max_age=_STRICT_AGE if cluster.options.mode == STRICT else ROWS_AGE)
+        database = whole_northbound(cluster)
     except NotInSnapshotError:
         return []  # the comparison reports that
     rows = NbRows(lambda table: database.table(table).rows())
@@ -122,13 +122,17 @@ def check_row_addresses(model: Model, subject: NorthboundRows) -> Sequence[Inval
     return sorted(problems, key=lambda problem: problem.label)
 
 
+class _ValidTables(dict[AddressColumn, Table]):
+    """The last table in which all values of a column were valid."""
+
+
 def _invalid_rows(cluster: Cluster, column: AddressColumn, table: Table) -> list[Row]:
     """Return the rows with an invalid value. Only those are parsed that differ from the last valid table."""
     if column.name not in table.columns:
         return []
-    valid = cluster.cache.peek(("valid rows", column))
-    unchecked = table.without(valid.value) if valid else table
+    valid = session_state(cluster, _ValidTables)
+    unchecked = table.without(valid[column]) if column in valid else table
     uuids = [row["_uuid"] for row in unchecked.rows([column.name]) if list(column.invalid_values(row))]
     if not uuids:
-        cluster.cache.put(("valid rows", column), table)
+        valid[column] = table
     return list(filter(None, map(table.get, uuids)))

@@ -133,7 +133,7 @@ def _local_restore(cluster: Cluster) -> RestoreHealth | None:
 
 
 def _remote_restore(cluster: Cluster) -> RestoreHealth | None:
-    pods = cluster.app_pods(HELPER_APP, max_age=2.0)
+    pods = cluster.current_pods(HELPER_APP)
     if not pods:
         return None
     advice = tr("Find out who is running it, and run ko-tui nb restore --status on their machine.")

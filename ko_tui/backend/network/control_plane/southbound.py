@@ -9,8 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.rows import compared_rows
 from ko_tui.ovn.canonical_rows import canonical_row
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
@@ -40,9 +42,9 @@ class Mismatch(NamedTuple):
     is_stale: bool
 
 
-def read_southbound(cluster: Cluster, max_age: float = ROWS_AGE) -> SouthboundRows:
+def read_southbound(cluster: Cluster) -> SouthboundRows:
     """Return the southbound rows that are compared, with one query or from the copy. Raises ClusterError."""
-    return [rows.value for rows in cluster.select(_QUERIES, max_age=max_age)]
+    return compared_rows(current_model(cluster), _QUERIES)
 
 
 def compared_tables(northbound: Database, southbound: SouthboundRows) -> list[object]:

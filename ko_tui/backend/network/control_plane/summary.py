@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.model.central import logical_flow_count, mac_binding_count
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.model.unread import read_or
@@ -32,7 +33,7 @@ from ko_tui.backend.network.control_plane.controller import (
     controller_leases,
     waiting_pods,
 )
-from ko_tui.backend.network.control_plane.growth import leader_term, logical_flow_count, mac_binding_count
+from ko_tui.backend.network.control_plane.growth import leader_term
 from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint, leader_endpoints, leader_labels
 from ko_tui.backend.network.control_plane.raft_state import accepts_writes, clustered
 from ko_tui.backend.network.control_plane.restore import RestoreHealth, unfinished_restore

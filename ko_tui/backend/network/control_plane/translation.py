@@ -6,16 +6,22 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from operator import is_
 from typing import NamedTuple
 
-from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
+from msgspec import Struct
+
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import NotInSnapshotError
+from ko_tui.backend.model.current import current_model, using_model
 from ko_tui.backend.model.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.rows import compared_northbound
+from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.network.control_plane.southbound import (
     Mismatch,
@@ -29,7 +35,6 @@ from ko_tui.i18n import N_, tr
 
 NORTHD_DELAY = 30.0  # seconds; a full run of ovn-northd takes about 10 in a large cluster
 MAX_LOG_MB = 32
-_FIRST_SEEN = "southbound mismatches"  # in the cache
 
 
 class _Comparison(NamedTuple):
@@ -81,9 +86,8 @@ def check_translated(model: Model, rows: NorthboundRows) -> Iterator[Problem]:
 def translation_state(model: Model) -> Translation:
     """Return the northbound rows whose southbound rows differ."""
     try:
-        comparison = model.cluster.cache.get(
-            _FIRST_SEEN, lambda: _compare(model), max_age=model.max_age(NORTHD_DELAY)
-        ).value
+        with using_model(model):
+            comparison = _comparison(model.cluster)
     except NotInSnapshotError:  # a file with one database
         return Translation()
     if comparison.unchecked:
@@ -96,14 +100,23 @@ def translation_state(model: Model) -> Translation:
     )
 
 
-def _compare(model: Model) -> _Comparison:
+class _Comparisons(Struct):
+    last: _Comparison = _Comparison()
+
+
+@survey_fact
+def _comparison(cluster: Cluster) -> _Comparison:
+    comparisons = session_state(cluster, _Comparisons)
+    comparisons.last = _compare(cluster, comparisons.last)
+    return comparisons.last
+
+
+def _compare(cluster: Cluster, previous: _Comparison) -> _Comparison:
     """Return the next comparison. Only the first needs the log, to find which mismatches are old."""
-    cluster = model.cluster
-    previous: _Comparison = cached.value if (cached := cluster.cache.peek(_FIRST_SEEN)) else _Comparison()
-    northbound = cluster.replica("nb", cancel=current_cancel(), max_age=model.max_age(ROWS_AGE)).value
+    northbound = compared_northbound(current_model(cluster))
     if northbound.doubt:
         return previous._replace(unchecked=northbound.doubt)
-    southbound = read_southbound(cluster, model.max_age(ROWS_AGE))
+    southbound = read_southbound(cluster)
     now = cluster_now(cluster)
     tables = compared_tables(northbound.database, southbound)
     if previous.tables and all(map(is_, tables, previous.tables)):

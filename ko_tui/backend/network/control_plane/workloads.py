@@ -118,7 +118,7 @@ def _read_component(cluster: Cluster, workload: ComponentWorkload) -> ComponentH
 def component_pods(cluster: Cluster, name: str) -> list[Pod]:
     """Return the pods of a component. Raises KoError."""
     app = next(workload.app for workload in ALL_COMPONENTS if workload.name == name)
-    pods = cluster.app_pods(app, max_age=2.0)
+    pods = cluster.current_pods(app)
     if not pods and name == SPEAKER:  # the chart kube-ovn-v2 gives it no label "app"
         selector = f"app.kubernetes.io/name={name}"
         pods = cluster.source.list(PODS, namespace=cluster.namespace, label_selector=selector).items

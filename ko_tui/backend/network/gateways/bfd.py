@@ -16,8 +16,9 @@ from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import TIMEOUT, chassis_table, node_fact
-from ko_tui.backend.model.ports import ROWS_MAX_AGE, binding
+from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.model.state.port_bindings import PortBinding
 from ko_tui.backend.model.unread import SkippedError
 from ko_tui.i18n import N_
@@ -107,7 +108,7 @@ class BfdStale(BfdProblem, frozen=True):
 
 @fact(BFD_SESSIONS)
 def _sessions(model: Model) -> Mapping[tuple[str, str], Row]:
-    rows = model.cluster.rows("sb", "BFD", _COLUMNS, max_age=model.max_age(ROWS_MAX_AGE)).value
+    rows = read_rows(model, "sb", "BFD", _COLUMNS)
     return {(row["dst_ip"], row["logical_port"]): row for row in rows}
 
 

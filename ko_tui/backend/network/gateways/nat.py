@@ -10,7 +10,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple, Self
 
-from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.ages import is_within
@@ -20,10 +19,10 @@ from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.shared_facts import faults_in_pod
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.pods import (
-    MAX_AGE,
     NAT_GATEWAY,
     gateway_name,
     gateway_pods,
@@ -41,8 +40,6 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule, has_rule
 from ko_tui.ovn.verdict import Verdict
 
-KEPT_SECONDS = 600.0  # for which an open screen keeps the state of an unchanged pod
-RETRY_SECONDS = 120.0  # the same for a pod that lacks something, or could not be read
 GATEWAYS = N_("NAT gateways")
 
 
@@ -136,11 +133,8 @@ def _lacking(model: Model, gateway: NatGatewayPod) -> Sequence[_Wanted]:
     if not is_readable(model.cluster, pod):
         raise _unchecked(tr("The snapshot lacks the addresses and rules in a gateway's pod."))
     wanted = list(_wanted(model, gateway.name))
-    key = (_lacking, pod.uid, started_at(pod), repr(wanted))
-    read = partial(model.cluster.cache.get, key, partial(_read_lacking, model, pod, wanted))
-    lacking = read(max_age=KEPT_SECONDS if model.is_updated else THIS_QUESTION).value
-    if lacking:
-        lacking = read(max_age=RETRY_SECONDS).value
+    version = (pod.uid, started_at(pod), repr(wanted))
+    lacking = faults_in_pod(model, version, partial(_read_lacking, model, pod, wanted))
     if isinstance(lacking, UnreadError):
         raise lacking
     return lacking
@@ -149,8 +143,8 @@ def _lacking(model: Model, gateway: NatGatewayPod) -> Sequence[_Wanted]:
 def _read_lacking(model: Model, pod: KubeObject, wanted: Sequence[_Wanted]) -> list[_Wanted] | UnreadError:
     """Return what a pod lacks. An error is returned too, so that the read is not repeated at once."""
     try:
-        addresses = read_addresses(model.cluster, pod, max_age=model.max_age(MAX_AGE))
-        rules = pod_rules(model.cluster, pod, 4, None, max_age=model.max_age(MAX_AGE))
+        addresses = read_addresses(model.cluster, pod)
+        rules = pod_rules(model.cluster, pod, 4)
     except KoError as error:
         return UnreadError.of(error, GATEWAYS)
     return [

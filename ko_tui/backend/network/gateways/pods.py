@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
-from math import inf
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -29,8 +28,10 @@ from ko_tui.backend.access.kinds.nat_gateways import (
 )
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError, ProgramStartError
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.shared_facts import object_fact, pod_fact
 from ko_tui.backend.model.state.iptables import read_iptables
 from ko_tui.backend.model.state.routes import interface_by_routes, parse_links, route_to
 from ko_tui.backend.model.unread import read_or
@@ -44,7 +45,6 @@ from ko_tui.ovn.packet import split_port
 
 NAT_GATEWAY = "VpcNatGateway"
 FROM_VPC = 0x1  # the mark of a packet that came from the VPC
-MAX_AGE = 10.0  # seconds for which rules and routes are cached
 MAX_SAVED = 20  # gateways in a snapshot; each takes about seven execs
 _SHOW_ROUTES = ("ip", "-j", "route", "show", "table", "all")
 _NAT_LABEL = "ovn.kubernetes.io/vpc-nat-gw"
@@ -83,37 +83,30 @@ class GatewayPass(Struct, frozen=True):
         return not self.error
 
 
+@object_fact
 def gateway_behind(cluster: Cluster, port: str) -> tuple[str, KubeObject] | None:
     """Return kind and pod if a logical port belongs to a gateway of a VPC. Raises ClusterError."""
-
-    def find() -> tuple[str, KubeObject] | None:
-        name, _, namespace = port.rpartition(".")
-        if not name:  # the port of a node
-            return None
-        # Most ports are not those of a gateway, and some are not those of a pod at all.
-        with suppress(NotFoundError, NotInSnapshotError):
-            pod = cluster.source.get(PODS, namespace, name)
-            return next(
-                ((_KIND_BY_LABEL[label], pod) for label in pod.labels if label in _KIND_BY_LABEL), None
-            )
+    name, _, namespace = port.rpartition(".")
+    if not name:  # the port of a node
         return None
+    # Most ports are not those of a gateway, and some are not those of a pod at all.
+    with suppress(NotFoundError, NotInSnapshotError):
+        pod = cluster.source.get(PODS, namespace, name)
+        return next(((_KIND_BY_LABEL[label], pod) for label in pod.labels if label in _KIND_BY_LABEL), None)
+    return None
 
-    return cluster.cache.get(("gateway", port), find, max_age=MAX_AGE).value
 
-
-def read_gateway_pass(
-    cluster: Cluster, kind: str, pod: KubeObject, flow: KernelPacket, cancel: Cancel | None = None
-) -> GatewayPass:
+def read_gateway_pass(cluster: Cluster, kind: str, pod: KubeObject, flow: KernelPacket) -> GatewayPass:
     """Return what a gateway does with a packet from its VPC."""
     family = 6 if ":" in flow.destination else 4
-    cluster.pool.submit(interface_to, cluster, pod, flow.destination, cancel)  # while the rules are read
-    forwards = cluster.pool.submit(_forwards, cluster, pod, family, cancel)
-    rules = read_nat_rules(cluster, pod, family, cancel)
+    cluster.pool.submit(interface_to, cluster, pod, flow.destination)  # while the rules are read
+    forwards = cluster.pool.submit(_forwards, cluster, pod, family)
+    rules = read_nat_rules(cluster, pod, family)
     dnat = translating_rule(rules, "PREROUTING", flow)
     translated = flow
     if dnat is not None:
         translated = replace(flow, destination=split_port(dnat.to[0])[0], asked=flow.destination)
-    interface = interface_to(cluster, pod, translated.destination, cancel)
+    interface = interface_to(cluster, pod, translated.destination)
     snat = translating_rule(rules, "POSTROUTING", replace(translated, interface=interface or ""))
     return GatewayPass(
         kind,
@@ -125,21 +118,20 @@ def read_gateway_pass(
         forwards=forwards.result(),
         is_read=is_readable(cluster, pod),
         is_unsaved=_is_unsaved(cluster, pod),
-        missing_address=missing_address(cluster, pod, snat.to[0], cancel) if snat and snat.to else "",
+        missing_address=missing_address(cluster, pod, snat.to[0]) if snat and snat.to else "",
     )
 
 
+@pod_fact
 def is_readable(cluster: Cluster, pod: KubeObject) -> bool:
     """Return whether the state of a gateway's pod can be read: the cluster is live, or its snapshot has it."""
-
-    def is_saved() -> bool:
-        try:
-            _read_pod(cluster, pod)
-        except NotInSnapshotError:
-            return False
+    if cluster.live:
         return True
-
-    return cluster.live or cluster.cache.get(("saved gateway", pod.key), is_saved, max_age=inf).value
+    try:
+        _read_pod(cluster, pod)
+    except NotInSnapshotError:
+        return False
+    return True
 
 
 def unsaved_gateway(cluster: Cluster, port: str) -> str:
@@ -179,33 +171,28 @@ def record_gateways(cluster: Cluster, cancel: Cancel | None = None) -> None:
 def _read_pod(cluster: Cluster, pod: KubeObject) -> None:
     """Read the addresses, routes, settings and rules of a gateway's pod. A VpcNatGateway has no IPv6 rules."""
     read_addresses(cluster, pod)
-    _run(cluster, pod, None, *_SHOW_ROUTES)
+    _run(cluster, pod, *_SHOW_ROUTES)
     for family in (4, 6):
-        _run(cluster, pod, None, *_show_forwarding(family))
-    pod_rules(cluster, pod, 4, None)
+        _run(cluster, pod, *_show_forwarding(family))
+    pod_rules(cluster, pod, 4)
     if _EGRESS_LABEL in pod.labels:
         with suppress(
             ToolFailedError
         ):  # the kernel may have no IPv6; a trace that needs these rules reports that
-            pod_rules(cluster, pod, 6, None)
+            pod_rules(cluster, pod, 6)
 
 
-def read_addresses(
-    cluster: Cluster, pod: KubeObject, cancel: Cancel | None = None, max_age: float = MAX_AGE
-) -> set[str]:
+@pod_fact
+def read_addresses(cluster: Cluster, pod: KubeObject) -> set[str]:
     """Return the addresses of the interfaces that are up in a gateway's pod."""
-
-    def read() -> set[str]:
-        links = parse_links(require_success(_run(cluster, pod, cancel, "ip", "addr", "show")).stdout)
-        return {address for link in links for address in link.addresses}
-
-    return cluster.cache.get(("gateway addresses", pod.key), read, max_age=max_age).value
+    links = parse_links(require_success(_run(cluster, pod, "ip", "addr", "show")).stdout)
+    return {address for link in links for address in link.addresses}
 
 
-def missing_address(cluster: Cluster, pod: KubeObject, address: str, cancel: Cancel | None = None) -> str:
+def missing_address(cluster: Cluster, pod: KubeObject, address: str) -> str:
     """Return an EIP if the pod of its VpcNatGateway is known to lack it; otherwise ""."""
     is_known = _NAT_LABEL in pod.labels and is_readable(cluster, pod)
-    return address if is_known and address not in read_addresses(cluster, pod, cancel) else ""
+    return address if is_known and address not in read_addresses(cluster, pod) else ""
 
 
 def treats_alike(cluster: Cluster, gateway: GatewayPass, source: str) -> bool:
@@ -223,48 +210,41 @@ def _treatment(gateway: GatewayPass) -> tuple[object, object]:
     return gateway.dnat.to, gateway.snat.to if gateway.snat is not None else None
 
 
-def read_nat_rules(
-    cluster: Cluster, pod: KubeObject, family: int = 4, cancel: Cancel | None = None
-) -> list[NatRule]:
+def read_nat_rules(cluster: Cluster, pod: KubeObject, family: int = 4) -> list[NatRule]:
     """Return the NAT rules in a gateway's pod. If a snapshot lacks them, return those that its objects request."""
     if is_readable(cluster, pod):
-        return pod_rules(cluster, pod, family, cancel)
-    read = partial(_requested_rules, cluster, pod)
-    return cluster.cache.get(("requested nat rules", pod.key), read, max_age=MAX_AGE).value
+        return pod_rules(cluster, pod, family)
+    return _requested_rules(cluster, pod)
 
 
-def pod_rules(
-    cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None, max_age: float = MAX_AGE
-) -> list[NatRule]:
+@pod_fact
+def pod_rules(cluster: Cluster, pod: KubeObject, family: int) -> list[NatRule]:
     """Return the NAT rules in a gateway's pod."""
-
-    def read() -> list[NatRule]:
-        if family == 6:
-            is_left_out = not cluster.live and _NAT_LABEL in pod.labels
-            return [] if is_left_out else _iptables_rules(cluster, pod, family, cancel)
-        nftables = cluster.pool.submit(_nftables_rules, cluster, pod, cancel)
-        iptables = _iptables_rules(cluster, pod, family, cancel)
-        return [*nftables.result(), *iptables]  # the kernel evaluates nftables first
-
-    return cluster.cache.get(("nat rules", pod.key, family), read, max_age=max_age).value
+    if family == 6:
+        is_left_out = not cluster.live and _NAT_LABEL in pod.labels
+        return [] if is_left_out else _iptables_rules(cluster, pod, family)
+    nftables = cluster.pool.submit(_nftables_rules, cluster, pod)
+    iptables = _iptables_rules(cluster, pod, family)
+    return [*nftables.result(), *iptables]  # the kernel evaluates nftables first
 
 
-def _iptables_rules(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None) -> list[NatRule]:
+def _iptables_rules(cluster: Cluster, pod: KubeObject, family: int) -> list[NatRule]:
     def run(*argv: str) -> CommandRun:
-        return require_success(_run(cluster, pod, cancel, *argv))
+        return require_success(_run(cluster, pod, *argv))
 
     return read_rules(read_iptables(run, family, ("nat",), is_root=False))  # not every gateway runs as root
 
 
-def _nftables_rules(cluster: Cluster, pod: KubeObject, cancel: Cancel | None) -> list[NatRule]:
+def _nftables_rules(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     """Return the DNAT rules with several backends; none if the gateway has no nft, or no such table."""
     try:
-        run = _run(cluster, pod, cancel, "nft", "-j", "list", "table", "ip", "kube-ovn")
+        run = _run(cluster, pod, "nft", "-j", "list", "table", "ip", "kube-ovn")
     except (ProgramStartError, NotInSnapshotError):  # a snapshot has no output of a missing program
         return []
     return [] if "No such file or directory" in run.stderr else read_shared_rules(require_success(run).stdout)
 
 
+@pod_fact
 def _requested_rules(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     """Return the rules that the ready objects of a VpcNatGateway stand for. A VpcEgressGateway masquerades."""
     if _EGRESS_LABEL in pod.labels:
@@ -313,28 +293,25 @@ def _external_port(dnat_rule: IptablesDnatRule) -> tuple[str, str]:
     return dnat_rule.spec.protocol.lower(), str(dnat_rule.spec.external_port)
 
 
-def interface_to(cluster: Cluster, pod: KubeObject, target: str, cancel: Cancel | None = None) -> str | None:
+@pod_fact
+def interface_to(cluster: Cluster, pod: KubeObject, target: str) -> str | None:
     """Return the interface by which a gateway sends packets to an address.
 
     It is None without a route, "lo" for an address of the gateway itself, and "" if a snapshot lacks the pod.
     """
-
-    def read() -> str | None:
-        if not cluster.live:
-            return _saved_interface(cluster, pod, target)
-        route = route_to(cluster, tool_container(pod), target, cancel=cancel)
-        return route.interface if route.hop else None
-
     if not is_readable(cluster, pod):
         return ""
-    return cluster.cache.get(("route", pod.key, target), read, max_age=MAX_AGE).value
+    if not cluster.live:
+        return _saved_interface(cluster, pod, target)
+    route = route_to(cluster, tool_container(pod), target, cancel=current_cancel())
+    return route.interface if route.hop else None
 
 
 def _saved_interface(cluster: Cluster, pod: KubeObject, target: str) -> str | None:
     """Return what :func:`interface_to` does, by the saved routes. Raises NotInSnapshotError if they do not decide."""
     if target in read_addresses(cluster, pod):
         return "lo"
-    run = require_success(_run(cluster, pod, None, *_SHOW_ROUTES))
+    run = require_success(_run(cluster, pod, *_SHOW_ROUTES))
     interface = interface_by_routes(run.stdout, target)
     if interface == "":
         raise NotInSnapshotError(tr("Its route depends on routing rules, which the snapshot lacks."))
@@ -345,23 +322,20 @@ def _show_forwarding(family: int) -> tuple[str, ...]:
     return ("cat", f"/proc/sys/net/{'ipv4/ip_forward' if family == 4 else 'ipv6/conf/all/forwarding'}")
 
 
-def _forwards(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None) -> bool:
+@pod_fact
+def _forwards(cluster: Cluster, pod: KubeObject, family: int) -> bool:
     """Return whether the kernel forwards packets in a gateway's pod.
 
     If a snapshot lacks the pod, return what Kube-OVN sets: a VpcNatGateway forwards only IPv4.
     """
-
-    def read() -> bool:
-        run = require_success(_run(cluster, pod, cancel, *_show_forwarding(family)))
-        return run.stdout.strip() != "0"
-
     if not is_readable(cluster, pod):
         return family == 4 or _NAT_LABEL not in pod.labels
-    return cluster.cache.get(("forwards", pod.key, family), read, max_age=MAX_AGE).value
+    run = require_success(_run(cluster, pod, *_show_forwarding(family)))
+    return run.stdout.strip() != "0"
 
 
-def _run(cluster: Cluster, pod: KubeObject, cancel: Cancel | None, *argv: str) -> CommandRun:
-    return cluster.run(tool_container(pod), argv, timeout=15, cancel=cancel)
+def _run(cluster: Cluster, pod: KubeObject, *argv: str) -> CommandRun:
+    return cluster.run(tool_container(pod), argv, timeout=15, cancel=current_cancel())
 
 
 def find_dnat_object(cluster: Cluster, flow: KernelPacket) -> tuple[str, str] | None:

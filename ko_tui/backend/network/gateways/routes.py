@@ -162,10 +162,6 @@ class NatWithoutGateway(Problem, frozen=True):
     port: str
     rules: Sequence[Translation]
 
-    @property
-    def broken_translations(self) -> Sequence[Translation]:
-        return self.rules
-
     def affects(self, path: PacketPath) -> bool:
         port, source = path.untranslated
         return port == self.port and any(

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.ports import ROWS_MAX_AGE, SWITCH_PORTS
+from ko_tui.backend.model.ports import SWITCH_PORTS
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.network.gateways.routes import ROUTES
 from ko_tui.backend.network.gateways.subnet_gateways import is_in_service
 from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus
@@ -47,16 +47,17 @@ def check_vips(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator
 @fact(ROUTES)
 def _vips_without_policy(model: Model) -> list[str]:
     """Return the extra addresses that port security allows, and that are in no address set of a routing policy."""
-    read = partial(model.cluster.rows, max_age=model.max_age(ROWS_MAX_AGE))
     vips: set[str] = set()
-    for port in read("nb", SWITCH_PORTS, ("addresses", "port_security"), where=("port_security!=[]",)).value:
+    for port in read_rows(
+        model, "nb", SWITCH_PORTS, ("addresses", "port_security"), where=("port_security!=[]",)
+    ):
         own = _addresses(port, "addresses")
         allowed = _addresses(port, "port_security")
         # If an own address is not allowed, one of the two columns is wrong in that IP family.
         wrong = set(map(ip_field, filter(parse_address, own - allowed)))
         vips.update(vip for vip in filter(parse_address, allowed - own) if ip_field(vip) not in wrong)
     if vips:
-        for address_set in read("sb", "Address_Set", ("addresses",)).value:
+        for address_set in read_rows(model, "sb", "Address_Set", ("addresses",)):
             vips.difference_update(map(canonical_text, many(address_set["addresses"])))
     return sorted(vips)
 

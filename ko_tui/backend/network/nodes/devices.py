@@ -59,14 +59,6 @@ class NoBridgeMapping(Problem, frozen=True):
     rules: Sequence[Translation] = ()
     ports: Sequence[str] = ()
 
-    @property
-    def isolated_ports(self) -> Sequence[str]:
-        return self.ports
-
-    @property
-    def broken_translations(self) -> Sequence[Translation]:
-        return self.rules
-
     def affects(self, path: PacketPath) -> bool:
         return any(path.exit == (self.subject.node, network) for network in self.networks)
 

@@ -9,26 +9,24 @@ from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ready_pod
-from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.cluster.tool_errors import lacks_file, require_success
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import (
-    ExecCancelledError,
     ForbiddenError,
     NotInSnapshotError,
-    RequestCancelledError,
 )
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import TIMEOUT, all_node_names, controller_status
 from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.state.clock import cluster_now, seconds_since
 from ko_tui.backend.model.state.cni_log import cni_messages
 from ko_tui.backend.model.state.daemon_logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.errors import KoError, PolicyRefusal
+from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages
 from ko_tui.util.escaping import utc_time
@@ -37,7 +35,6 @@ RECENT_SECONDS = 600.0  # a message that was last logged before that is only a n
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
 MIN_REPEATS = 3
 MIN_SPAN_SECONDS = 1.5  # lines that are closer are one event, and only a note
-LOG_AGE = 30.0  # seconds for which a log is cached
 _VSWITCHD_LOG = "/var/log/openvswitch/ovs-vswitchd.log"  # it is not in the log of any container
 
 
@@ -82,27 +79,9 @@ class LoggedEarlier(KeepsLogging, frozen=True):
     effect = N_("It is no longer logged. {means}")
 
 
-def node_messages(cluster: Cluster, node: str, max_age: float = LOG_AGE) -> list[LogMessage]:
+@log_fact
+def node_messages(cluster: Cluster, node: str) -> list[LogMessage]:
     """Return the kinds of messages a node logged within ``log_seconds``, the most serious first. Raises KoError."""
-
-    def read() -> list[LogMessage] | KoError:
-        try:
-            return _read_messages(cluster, node)
-        except (RequestCancelledError, ExecCancelledError):
-            raise
-        except KoError as error:
-            return error
-
-    key = ("messages", node)
-    outcome = cluster.cache.get(key, read, max_age=max_age).value
-    if isinstance(outcome, KoError):  # each question tries again, but only once
-        outcome = cluster.cache.get(key, read, max_age=THIS_QUESTION).value
-    if isinstance(outcome, KoError):
-        raise outcome
-    return outcome
-
-
-def _read_messages(cluster: Cluster, node: str) -> list[LogMessage]:
     seconds = cluster.options.log_seconds
     since = utc_time(cluster_now(cluster) - seconds)
     lines: list[LogLine] = []
@@ -143,7 +122,7 @@ def check_logs(model: Model, logs: NodeLogs) -> Sequence[Problem]:
 def _repeated(model: Model, node: str) -> Sequence[Problem]:
     controller_status(model, node)  # raises if no command runs there, which saves a second timeout
     try:
-        messages = node_messages(model.cluster, node, max(model.node_max_age(node, LOG_AGE), LOG_AGE))
+        messages = node_messages(model, node)
     except (NotInSnapshotError, ComponentNotFoundError, ForbiddenError):
         return []  # logs are optional, and a missing pod is a problem of its own
     problems = []

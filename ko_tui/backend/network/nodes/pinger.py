@@ -14,7 +14,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.pingers import PingerResults, PingTarget, pinger_results
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
@@ -24,7 +24,7 @@ DNS_SERVICE = f"{SYSTEM_NAMESPACE}/kube-dns"
 _READ_LOG = N_("Read its log: kubectl logs -n {namespace} {pod_name} --tail=40")
 
 
-class PingerProblem(Problem, frozen=True):
+class PingerProblem(ObservedLoss, frozen=True):
     """The pinger ``pod`` gets no reply from ``address``. ``involved`` names the subjects on that path."""
 
     verdict = Verdict.UNKNOWN

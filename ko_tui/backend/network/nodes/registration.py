@@ -41,7 +41,7 @@ class NoChassis(Problem, frozen=True):
         return Verdict.DROPPED if destination else Verdict.UNKNOWN
 
     def explains(self, other: Problem) -> bool:
-        return other.awaits_chassis
+        return other.key == "port.unbound"  # a NIC depends on its node
 
 
 class NoChassisAtAll(NoChassis, frozen=True):

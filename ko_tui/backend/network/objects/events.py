@@ -5,17 +5,15 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
-from math import inf
 from typing import Self
 
-from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import EVENTS
 from ko_tui.backend.model.ages import is_within
+from ko_tui.backend.model.events import REPEAT_SECONDS, last_node_warnings, object_warnings
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Problem, Subject
@@ -26,8 +24,6 @@ from ko_tui.backend.network.objects.subject import CHECKED_KINDS, kubectl_comman
 from ko_tui.i18n import N_, join, tr
 
 MIN_REPEATS = 3  # the first attempts of the controller often fail only because another object is late
-REPEAT_SECONDS = 360.0  # client-go sends an event that keeps occurring at least every five minutes
-REREAD_SECONDS = 60.0
 _REFUSED = "type=Warning,reason=FailedCreate"  # of ReplicaSets, StatefulSets, DaemonSets, Jobs and VMs
 _NODE_REASONS = ("ConntrackFull", "UnregisterNetDevice")  # of node-problem-detector
 _CHECKED_REASONS = ("NodeAddressConflictWithSubnet",)  # the objects show these
@@ -98,32 +94,11 @@ def check_warning(model: Model, subject: WarnedObject) -> Iterator[Problem]:
 
 @fact("Event")
 def _repeating(model: Model) -> Mapping[tuple[str, str], Event]:
-    """Return the last warning that repeats, by the kind and the key of its object.
-
-    Events are not watched. They are read again only while one repeats, and after an object was added or edited.
-    Those of nodes are also renewed by each status, when it chooses the nodes to query.
-    """
-    cache = model.cluster.cache
-    fetch = partial(_list_warnings, model)
-    # An object that the webhook refuses changes nothing.
-    cached = cache.get(_repeating, fetch, max_age=REPEAT_SECONDS if _has_webhook(model) else inf)
-    if cached.value or cached.taken_at < cache.renewed_at or _was_edited(model, cached.age + REREAD_SECONDS):
-        cached = cache.get(_repeating, fetch, max_age=REREAD_SECONDS)
-    of_nodes = _recent(model, node_warnings(model.cluster, inf))
-    events = sorted((*cached.value, *of_nodes), key=lambda event: event.last_seen)
+    """Return the last warning that repeats, by the kind and the key of its object."""
+    of_objects = object_warnings(model, _list_warnings, _was_edited, has_webhook=_has_webhook(model))
+    of_nodes = _recent(model, last_node_warnings(model.cluster))
+    events = sorted((*of_objects, *of_nodes), key=lambda event: event.last_seen)
     return {(event.object_kind, event.object_key): event for event in events if event.count >= MIN_REPEATS}
-
-
-def node_warnings(cluster: Cluster, max_age: float = THIS_QUESTION) -> list[Event]:
-    """Return the warnings about nodes, which are in the namespace default. Raises KoError."""
-
-    def fetch() -> list[Event]:
-        listing = cluster.source.list(
-            EVENTS, namespace="default", field_selector="type=Warning", cancel=current_cancel()
-        )
-        return [event for event in map(Event, listing.items) if event.object_kind == "Node"]
-
-    return cluster.cache.get(node_warnings, fetch, max_age=max_age).value
 
 
 def _list_warnings(model: Model) -> list[Event]:

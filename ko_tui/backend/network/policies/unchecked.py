@@ -13,12 +13,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import NETWORK_POLICIES, PODS
+from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.policy import Policy
-
-POLICIES_AGE = 15.0  # seconds
 
 
 class UncheckedPolicies(NamedTuple):
@@ -39,14 +38,12 @@ def unchecked_policies(cluster: Cluster, endpoint: Endpoint) -> UncheckedPolicie
         or controller_flags(cluster).enable_np is not False
     ):
         return _NONE
-    fetch = partial(_policies_by_pod, cluster, endpoint.namespace)
-    by_pod = cluster.cache.get(("unchecked policies", endpoint.namespace), fetch, max_age=POLICIES_AGE).value
-    return by_pod.get(endpoint.name, _NONE)
+    return _policies_by_pod(cluster, endpoint.namespace).get(endpoint.name, _NONE)
 
 
+@object_fact
 def _policies_by_pod(cluster: Cluster, namespace: str) -> Mapping[str, UncheckedPolicies]:
-    fetch = partial(cluster.source.list, NETWORK_POLICIES)
-    listing = cluster.cache.get("network policies", fetch, max_age=POLICIES_AGE).value
+    listing = cluster.source.list(NETWORK_POLICIES)
     policies = [decode_policy("NetworkPolicy", item) for item in listing.items if item.namespace == namespace]
     if not policies:
         return {}

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nat import Translation, gateway_translations
@@ -14,8 +16,9 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import binding, kubelet_failures, unbound_port, vm_status
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.port_bindings import PortBinding
-from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
+from ko_tui.backend.network.ports.migration import has_migration_ended
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
@@ -32,10 +35,6 @@ class Unbound(PortProblem, frozen=True):
     advice = N_(
         "Check ovn-controller on {node}: kubectl ko appctl {node} -t ovn-controller connection-status"
     )
-
-    @property
-    def awaits_chassis(self) -> bool:
-        return self.key == Unbound.key
 
     def affects(self, path: PacketPath) -> bool:
         return path.unbound_port == self.subject.port
@@ -115,10 +114,6 @@ class GatewayUnbound(Unbound, frozen=True):
     router_port: str
     rules: Sequence[Translation] = ()
 
-    @property
-    def broken_translations(self) -> Sequence[Translation]:
-        return self.rules
-
 
 class Misplaced(PortProblem, frozen=True):
     """Its own node may take the port back at any time."""
@@ -196,15 +191,42 @@ def check_node(model: Model, nic: Nic) -> Iterator[Problem]:
     port = binding(model, nic.port)
     if port is None or not nic.node or len(port.hosts) > 1:  # a VM is migrating
         return
-    if (
-        port.bound and not nic.endpoint.vm and not is_bound_to(model, port, nic.node)
-    ):  # a VM's port moves before its pod
+    if port.bound and not is_bound_to(model, port, nic.node) and not _has_followed_vm(model, nic, port):
         other = chassis_table(model).hostnames.get(port.chassis, port.chassis)
         is_node = any(read_or(True, model.object, Node, name) for name in (other, other.partition(".")[0]))
         variant = Misplaced if is_node else ClaimedByStray
         yield OnlyElsewhere(nic, other) if _lacks_interface(model, nic) else variant(nic, other)
     elif (nodes := ports_on_several_nodes(model).get(nic.port)) and not _is_pinned_to_vm(model, nic, port):
         yield Misplaced(nic, next(node for node in nodes if node != nic.node))
+
+
+def _has_followed_vm(model: Model, nic: Nic, port: PortBinding) -> bool:
+    """Return whether a port is on the node of its VM or, while that may be migrating, of another of its pods."""
+    vm = nic.endpoint
+    if not vm.vm:
+        return False
+    if model.cluster.is_past:  # where the VM ran then is not recorded
+        raise SkippedError
+    status = vm_status(model, vm.namespace, vm.vm)
+    if status and status.node_name:
+        is_with_vm = is_bound_to(model, port, status.node_name)
+        if is_with_vm or has_migration_ended(model, status):
+            return is_with_vm
+    return _is_with_another_pod(model, nic, port)
+
+
+def _is_with_another_pod(model: Model, nic: Nic, port: PortBinding) -> bool:
+    pods = (
+        pod
+        for pod in model.objects(Pod, nic.endpoint.namespace)
+        if pod.node and is_bound_to(model, port, pod.node)
+    )
+    return any(
+        other.lsp == nic.port
+        for pod in pods
+        if pod.phase not in ("Succeeded", "Failed")
+        for other in pod_endpoints(pod.raw)
+    )
 
 
 def _is_pinned_to_vm(model: Model, nic: Nic, port: PortBinding) -> bool:

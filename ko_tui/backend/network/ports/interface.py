@@ -9,7 +9,7 @@ from ko_tui.backend.model.nodes import bridge
 from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
-from ko_tui.backend.network.ports.binding import is_bound_to
+from ko_tui.backend.network.ports.binding import NodeUnbound, is_bound_to
 from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_
@@ -45,6 +45,12 @@ class InterfaceLost(PortProblem, frozen=True):
     error: str
 
 
+class NodeInterfaceLost(InterfaceLost, frozen=True):
+    many = N_("{count} nodes have no working interface for their ports")
+    effect = NodeUnbound.effect
+    advice = NodeUnbound.advice
+
+
 class NotUp(PortProblem, frozen=True):
     """ovn-controller sets Port_Binding.up once all flows of the port are installed (ovn-sb(5))."""
 
@@ -76,7 +82,8 @@ def check_interface(model: Model, nic: Nic) -> Iterator[Problem]:
             yield InterfaceDown(nic, interface.name)
         return
     port = binding(model, nic.port)
-    if port is None or port.type or port.tag or len(port.hosts) > 1 or nic.endpoint.kind == "node":
+    if port is None or port.type or port.tag or len(port.hosts) > 1:
         return
     if is_bound_to(model, port, nic.node):
-        yield InterfaceLost(nic, interface.error if interface else "")
+        variant = NodeInterfaceLost if nic.endpoint.kind == "node" else InterfaceLost
+        yield variant(nic, interface.error if interface else "")

@@ -152,13 +152,14 @@ def check_migration(model: Model, nic: Nic) -> Iterator[Problem]:
         for rule, router_port in floating_ips(model, nic.port).items():
             if variant := _floating_ip_problem(port, binding(model, f"cr-{router_port}"), status):
                 yield variant(nic, name, port.hosts, rule.external, rule.logical)
-    if status and _has_ended(model, status):
+    if status and has_migration_ended(model, status):
         yield OnTwoNodes(nic, name, port.hosts, status.node_name)
     elif not port.awaits:
         yield _progress(model, port, status)(nic, name, port.hosts)
 
 
-def _has_ended(model: Model, status: VirtualMachineStatus) -> bool:
+def has_migration_ended(model: Model, status: VirtualMachineStatus) -> bool:
+    """Return whether a VM is not migrating, and Kube-OVN has had the time to move its port."""
     state = status.migration_state
     return state is None or (bool(state.end_timestamp) and not is_being_applied(model, state.end_timestamp))
 

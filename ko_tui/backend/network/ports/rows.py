@@ -109,12 +109,12 @@ class SharedAddress(PortProblem, frozen=True):
 
 @Nic.check
 def check_exists(model: Model, nic: Nic) -> Iterator[Problem]:
-    """Check that the southbound database has the port, and for a pod with its MAC address."""
+    """Check that the southbound database has the port, with the MAC address of its pod, VM or node."""
     port = binding(model, nic.port)
     pod = nic.endpoint
     if port is None:
         yield Missing(nic)
-    elif port.mac not in ("", pod.mac) and pod.mac and pod.kind in ("pod", "attachment"):
+    elif port.mac not in ("", pod.mac) and pod.mac:
         yield WrongMac(nic, pod.mac, port.mac)
 
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from itertools import product
-from math import inf
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -17,6 +16,7 @@ from ko_tui.backend.access.source import ENDPOINT_SLICES
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import pods_of
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.services.backends import (
     SERVICE_NAME_LABEL,
@@ -28,8 +28,6 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.ovn.verdict import Verdict
-
-SLICES_AGE = 10.0  # seconds
 
 
 class NoEndpoints(Problem, frozen=True):
@@ -98,15 +96,13 @@ def lacks_ready_endpoint(cluster: Cluster, service: Endpoint, port_name: str, fa
     return has_slices and not ready_endpoints(cluster, service, port_name, family)
 
 
-def current_endpoints(
-    cluster: Cluster, namespace: str, name: str, max_age: float = SLICES_AGE
-) -> set[tuple[str, str]]:
+def current_endpoints(cluster: Cluster, namespace: str, name: str) -> set[tuple[str, str]]:
     """Return the address and port of each backend of a Service. Raises ClusterError.
 
     Each address also appears with the port "", which matches a backend without a port.
     """
     endpoints: set[tuple[str, str]] = set()
-    for endpoint_slice in service_slices(cluster, namespace, name, max_age):
+    for endpoint_slice in service_slices(cluster, namespace, name):
         backends = list(backends_in([endpoint_slice]))
         ports = {str(port) for backend in backends for port in backend.ports.values()}
         addresses = [backend.address for backend in backends] + _attachment_addresses(
@@ -129,23 +125,13 @@ def stale_endpoints(cluster: Cluster, namespace: str, name: str, endpoints: Iter
 
     Returns none if the Service has no backends at all. Raises ClusterError.
     """
-    stale = list(endpoints)
-    # A backend can be newer than the cached slices, so confirm the result with fresh ones.
-    max_ages = (SLICES_AGE, 1.0) if cluster.live else (inf,)
-    for max_age in max_ages:
-        if stale:
-            current = current_endpoints(cluster, namespace, name, max_age)
-            stale = [backend for backend in stale if current and split_port(backend) not in current]
-    return stale
+    backends = list(endpoints)
+    current = current_endpoints(cluster, namespace, name) if backends else set()
+    return [backend for backend in backends if current and split_port(backend) not in current]
 
 
-def service_slices(
-    cluster: Cluster, namespace: str, name: str, max_age: float = SLICES_AGE
-) -> Sequence[KubeObject]:
+@question_fact
+def service_slices(cluster: Cluster, namespace: str, name: str) -> Sequence[KubeObject]:
     """Return the EndpointSlices of a Service. Raises ClusterError."""
-
-    def fetch() -> Sequence[KubeObject]:
-        selector = f"{SERVICE_NAME_LABEL}={name}"
-        return cluster.source.list(ENDPOINT_SLICES, namespace=namespace, label_selector=selector).items
-
-    return cluster.cache.get(("endpoint slices", namespace, name), fetch, max_age=max_age).value
+    selector = f"{SERVICE_NAME_LABEL}={name}"
+    return cluster.source.list(ENDPOINT_SLICES, namespace=namespace, label_selector=selector).items

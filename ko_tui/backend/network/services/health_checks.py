@@ -14,9 +14,8 @@ from ko_tui.backend.model.facts import derived, fact
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.ports import ROWS_MAX_AGE
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.rows import northbound_rows
+from ko_tui.backend.model.rows import northbound_rows, read_rows
 from ko_tui.backend.model.state.clock import seconds_since
 from ko_tui.backend.model.state.northd import northd_release
 from ko_tui.backend.model.state.services import host_of
@@ -68,7 +67,7 @@ def check_monitors(model: Model, subject: ObjectSubject, service: Service) -> It
 @fact("Service_Monitor")
 def service_monitors(model: Model) -> Sequence[Row]:
     """Return the health checks of all backends, by address."""
-    rows = model.cluster.rows("sb", "Service_Monitor", _COLUMNS, max_age=model.max_age(ROWS_MAX_AGE)).value
+    rows = read_rows(model, "sb", "Service_Monitor", _COLUMNS)
     return sorted(rows, key=lambda monitor: str(monitor["ip"]))
 
 

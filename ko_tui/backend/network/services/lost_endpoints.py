@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
-from functools import partial
 from math import inf
 
 import msgspec
@@ -25,6 +24,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.shared_facts import history_fact
 from ko_tui.backend.model.state.clock import STARTUP_SECONDS, cluster_now
 from ko_tui.backend.model.state.pod_events import needs_address
 from ko_tui.backend.model.state.services import host_of
@@ -36,7 +36,6 @@ from ko_tui.i18n import N_
 from ko_tui.ovn.ovsdb.history import History
 
 RECENT_SECONDS = 3600.0  # after this, a Service that stays unready is a matter of its application
-HISTORY_AGE = 300.0  # seconds for which an open screen keeps the former backends
 _FIRST_STATUS_SECONDS = 2.0  # the kubelet sets a pod's start time and its first Ready condition together
 _OWN_PREFIXES = ("ovn-", "kube-ovn-")  # their components have findings of their own
 
@@ -159,10 +158,11 @@ def _backends_of(cluster: Cluster, service: Service) -> dict[str, float]:
     """Return the backends that a Service had in OVN within the last hour; none if the log cannot be read."""
     if not service.cluster_ips or (cluster.live and cluster.options.mode == STRICT):
         return {}
-    former = cluster.cache.get("former backends", partial(_read_backends, cluster), max_age=HISTORY_AGE).value
+    former = _read_backends(cluster)
     return {ip: time for address in service.cluster_ips for ip, time in former.get(address, {}).items()}
 
 
+@history_fact
 def _read_backends(cluster: Cluster) -> _FormerBackends:
     former: dict[str, dict[str, float]] = {}
     with suppress(LargeLog, NoHistory):

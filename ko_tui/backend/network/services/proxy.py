@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 from enum import StrEnum
-from functools import partial
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -20,10 +19,11 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError
 from ko_tui.backend.model.names.lookup import find_endpoint, known_port, node_with_address, service_ports
-from ko_tui.backend.model.state.controller import FLAGS_AGE, controller_flags
+from ko_tui.backend.model.shared_facts import object_fact
+from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.services.endpoints import SLICES_AGE, ReadyEndpoint, ready_endpoints
+from ko_tui.backend.network.services.endpoints import ReadyEndpoint, ready_endpoints
 from ko_tui.ovn.packet import Packet
 
 _NODE_PORTS = range(30000, 32768)  # the default; a live trace finds others in the rules of the node
@@ -62,18 +62,14 @@ def service_proxy(cluster: Cluster) -> ServiceProxy | None:
     return installed_proxy(cluster) if controller_flags(cluster).enable_lb is False else None
 
 
+@object_fact
 def installed_proxy(cluster: Cluster) -> ServiceProxy:
     """Return the proxy that has a DaemonSet. Cilium comes first, since it gets the packets before kube-proxy does."""
-
-    def fetch() -> ServiceProxy:
-        selector = f"k8s-app in ({ServiceProxy.CILIUM},{ServiceProxy.KUBE_PROXY})"
-        apps = {
-            item.labels["k8s-app"]
-            for item in read_or((), cluster.objects, DAEMONSETS, label_selector=selector)
-        }
-        return next((proxy for proxy in ServiceProxy if proxy in apps), ServiceProxy.OTHER)
-
-    return cluster.cache.get("service proxy", fetch, max_age=FLAGS_AGE).value
+    selector = f"k8s-app in ({ServiceProxy.CILIUM},{ServiceProxy.KUBE_PROXY})"
+    apps = {
+        item.labels["k8s-app"] for item in read_or((), cluster.objects, DAEMONSETS, label_selector=selector)
+    }
+    return next((proxy for proxy in ServiceProxy if proxy in apps), ServiceProxy.OTHER)
 
 
 def proxied_service(
@@ -131,14 +127,21 @@ def proxy_class(cluster: Cluster, client: Endpoint, service: Endpoint) -> Hashab
     proxy = service_proxy(cluster) if service.kind == "service" else None
     if proxy is None:
         return None
-
-    def pods() -> set[str]:
-        names = (port.name for port in service_ports(service))
-        return {endpoint.pod for name in names for endpoint in ready_endpoints(cluster, service, name)}
-
-    if client.key in cluster.cache.get(("endpoint pods", service.key), pods, max_age=SLICES_AGE).value:
+    if client.key in _endpoint_pods(cluster, service):
         return client.key
     return client.node if proxy is not ServiceProxy.CILIUM or _is_node_local(cluster, service) else None
+
+
+@object_fact
+def _endpoint_pods(cluster: Cluster, service: Endpoint) -> set[str]:
+    names = (port.name for port in service_ports(service))
+    return {endpoint.pod for name in names for endpoint in ready_endpoints(cluster, service, name)}
+
+
+@object_fact
+def endpoint_with_key(cluster: Cluster, key: str) -> Endpoint:
+    """Return the pod or node with a key. Raises ClusterError."""
+    return find_endpoint(cluster, key, "")
 
 
 def chosen_receiver(cluster: Cluster, proxied: ProxiedService) -> Endpoint:
@@ -151,18 +154,14 @@ def chosen_receiver(cluster: Cluster, proxied: ProxiedService) -> Endpoint:
     namespace, _, name = key.partition("/")
     try:
         pod = known_port(cluster, logical_port(name, namespace, DEFAULT_PROVIDER))
-        fetch = partial(find_endpoint, cluster, key, "")
-        pod = pod or cluster.cache.get(("endpoint pod", key), fetch, max_age=SLICES_AGE).value
+        pod = pod or endpoint_with_key(cluster, key)
     except NotFoundError:
         return address
     return replace(pod, ips=(host,)) if pod.lsp and host in pod.ips else address
 
 
+@object_fact
 def _is_node_local(cluster: Cluster, service: Endpoint) -> bool:
     """Return whether a Service has ``internalTrafficPolicy: Local``."""
-
-    def fetch() -> bool:
-        spec = Service(cluster.source.get(SERVICES, service.namespace, service.name)).spec
-        return spec.internal_traffic_policy == "Local"
-
-    return cluster.cache.get(("node-local", service.key), fetch, max_age=SLICES_AGE).value
+    spec = Service(cluster.source.get(SERVICES, service.namespace, service.name)).spec
+    return spec.internal_traffic_policy == "Local"

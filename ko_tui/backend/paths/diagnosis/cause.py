@@ -27,6 +27,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.model.rows import address_set
+from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.model.state.services import host_of, load_balancer_backends
 from ko_tui.backend.model.state.static_routes import why_route_unused
@@ -64,7 +65,6 @@ from ko_tui.util.regex import regex
 
 UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
 """The keys of causes whose title does not name their object."""
-MAX_AGE = 60.0  # seconds for which objects and labels are cached
 _RULE_NUMBER = regex(r"\.ingress\.allow\.IPv[46]\.(\d+)")  # in the name of an address set
 _ROUTE = regex(r"ip[46]\.(src|dst) == ([0-9a-fA-F.:/]+)")
 
@@ -439,20 +439,17 @@ def _with_labels(cluster: Cluster, peer: Peer, owner: Endpoint, detail: CauseDet
 
 
 def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str, str]:
-    source = cluster.source
-
-    def read_one() -> Mapping[str, str]:
-        return source.get(PODS, pod.namespace, pod.name).labels
-
-    def read_all() -> dict[str, Mapping[str, str]]:
-        return {item.metadata.uid: item.labels for item in source.list(PODS).items}
-
     if detail is CauseDetail.OBJECT:
         return {}
-    if detail is CauseDetail.PEER or cluster.cache.peek("inventory") is None:
-        return cluster.cache.get(("pod-labels", pod.namespace, pod.name), read_one, max_age=MAX_AGE).value
+    if detail is CauseDetail.PEER or cluster.known_inventory() is None:
+        return _object(cluster, "Pod", pod.namespace, pod.name).labels
     # With the inventory, many peers are traced for the same rule, so one list is cheaper.
-    return cluster.cache.get("pod-labels", read_all, max_age=MAX_AGE).value.get(pod.uid, {})
+    return _labels_by_uid(cluster).get(pod.uid, {})
+
+
+@object_fact
+def _labels_by_uid(cluster: Cluster) -> Mapping[str, Mapping[str, str]]:
+    return {item.metadata.uid: item.labels for item in cluster.objects(PODS)}
 
 
 def _describe_policy_route(stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
@@ -484,8 +481,12 @@ def _cause(key: str, title: str, culprit: ObjectRef | None, **facts: str) -> Fin
 
 
 def _get(cluster: Cluster, reference: ObjectRef) -> KubeObject:
-    get = partial(cluster.source.get, KINDS[reference.kind].resource, reference.namespace, reference.name)
-    return cluster.cache.get(("object", reference.kind, reference.path), get, max_age=MAX_AGE).value
+    return _object(cluster, reference.kind, reference.namespace, reference.name)
+
+
+@object_fact
+def _object(cluster: Cluster, kind: str, namespace: str, name: str) -> KubeObject:
+    return cluster.source.get(KINDS[kind].resource, namespace, name)
 
 
 def _policy(cluster: Cluster, reference: ObjectRef) -> Policy:

@@ -9,16 +9,21 @@ from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
+from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.simulator import load_simulator
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, PhysicalMacError, choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.simulator_cache import load_simulator
 from ko_tui.ovn.addresses import EXAMPLE_ADDRESS, is_plain_address, parse_networks, split_addresses
 from ko_tui.ovn.sets.connections import ConnectionSets
 from ko_tui.ovn.sets.hosts import Hosts, Link, Sender
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
 
 _LOCK = threading.Lock()
+
+
+class _LastSets(dict[int, ConnectionSets]):
+    """The connections that were last evaluated, by IP family."""
 
 
 def connection_sets(cluster: Cluster, roster: Roster, family: int) -> ConnectionSets:
@@ -28,15 +33,14 @@ def connection_sets(cluster: Cluster, roster: Roster, family: int) -> Connection
     """
     simulator = load_simulator(cluster).value
     hosts = Hosts(family, senders_of(cluster, roster.senders, family), _destinations(roster, family))
-    key = ("connection sets", family)
+    last = session_state(cluster, _LastSets)
     with _LOCK:
-        cached = cluster.cache.peek(key)
-        sets: ConnectionSets | None = cached.value if cached else None
+        sets = last.get(family)
         if sets is None or sets.hosts != hosts:
             sets = ConnectionSets(simulator, hosts, checkpoint=check_cancelled)
         elif sets.network.index is not simulator.index:
             sets = sets.updated(simulator)
-        cluster.cache.put(key, sets)
+        last[family] = sets
     return sets
 
 

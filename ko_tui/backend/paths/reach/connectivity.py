@@ -24,6 +24,7 @@ from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.names.lookup import find_destination, service_ports
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
+from ko_tui.backend.model.simulator import load_simulator
 from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.backend.network.services.proxy import service_proxy
@@ -42,7 +43,7 @@ from ko_tui.backend.paths.reach.selection import EndpointSelector, SelectedEndpo
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request
-from ko_tui.backend.paths.trace.simulator_cache import load_simulator, lock_simulator
+from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address

@@ -16,11 +16,11 @@ from ko_tui.backend.access.snapshot.copied_source import ChangedObjects, CopiedS
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import inventory_findings, known_objects
+from ko_tui.backend.model.simulator import use_simulator
 from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.backend.paths.trace.next_hop import choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.return_path import TCP_SYN_ACK
-from ko_tui.backend.paths.trace.simulator_cache import use_simulator
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import merge_lists, parse_address, parse_networks
 from ko_tui.ovn.ovsdb.database import Database
@@ -108,7 +108,7 @@ class NetworkState:
         source: Any = CopiedSource(cluster.source, databases, changed)
         self.cluster = Cluster(source, cluster.options)
         if not any(resource.plural in ("pods", "services") for resource, _ in changed):
-            self.cluster.cache.get("inventory", lambda: inventory)
+            self.cluster.use_inventory(inventory)
         self.findings = inventory_findings(inventory)
         self.translations = {
             *_gateway_translations(self.cluster, self.findings),

@@ -6,17 +6,20 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.cluster.question import THIS_QUESTION, question
+from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import AclPassage
 from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.row_checks import filter_subjects
@@ -31,27 +34,30 @@ PolicyDifferences = Mapping[str, Sequence[PolicyDifference]]
 """By the key of a pod or the address of a peer that they concern; for a CIDR, by _ANY_PEER."""
 
 _ANY_PEER = "*"
-_CACHE_KEY = "policy rows of reach"
 
 
+class _LastComparison(Struct):
+    failure: str = ""
+
+
+@question_fact
+@question()
 def read_policy_differences(cluster: Cluster) -> PolicyDifferences:
     """Return the differences of all policies, also those in progress. They are checked once for each question."""
     if cluster.is_past:
         return {}
-
-    def check() -> tuple[PolicyDifferences, str]:
-        with whole_model(
-            cluster, is_repeated=cluster.options.is_long_lived, update=Model.update_objects
-        ) as model:
-            result = check_subjects(model, filter_subjects(model), waits=False)
-        differences = defaultdict(list)
-        for problem in (*result.problems, *result.passing):
-            if isinstance(problem, PolicyDifference):
-                for end in _ends(problem):
-                    differences[end].append(problem)
-        return differences, next((item.reason for item in uncompared(result) if item.is_error), "")
-
-    return cluster.cache.get(_CACHE_KEY, question()(check), max_age=THIS_QUESTION).value[0]
+    with whole_model(
+        cluster, is_repeated=cluster.options.is_long_lived, update=Model.update_objects
+    ) as model:
+        result = check_subjects(model, filter_subjects(model), waits=False)
+    differences = defaultdict(list)
+    for problem in (*result.problems, *result.passing):
+        if isinstance(problem, PolicyDifference):
+            for end in _ends(problem):
+                differences[end].append(problem)
+    failure = next((item.reason for item in uncompared(result) if item.is_error), "")
+    session_state(cluster, _LastComparison).failure = failure
+    return differences
 
 
 def _ends(difference: PolicyDifference) -> Sequence[str]:
@@ -74,8 +80,7 @@ def policy_findings(cluster: Cluster, endpoint: Endpoint) -> list[Finding]:
 
 def failed_comparison(cluster: Cluster) -> list[Finding]:
     """Return the finding that the last :func:`read_policy_differences` failed, if it did. No command runs."""
-    cached = cluster.cache.peek(_CACHE_KEY)
-    why = cached.value[1] if cached is not None else ""
+    why = session_state(cluster, _LastComparison).failure
     title = tr("Policies could not be compared with OVN: {why}", why=why)
     return [Finding(Severity.UNKNOWN, "policies.uncompared", title)] if why else []
 

@@ -15,7 +15,9 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address, has_ow
 from ko_tui.backend.access.cluster.label_selectors import parse_label_selector, selector_matches
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError
+from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
@@ -25,7 +27,6 @@ ALL = "*"
 _NODE_PREFIX = "node//"
 _VPC_PREFIX = "vpc//"
 _LABEL_OPERATOR = regex(r"[=!()]")
-_LABEL_CACHE_SECONDS = 60.0
 _SIMILARITY = 0.65  # of a name that is suggested in place of a misspelled one
 
 
@@ -113,20 +114,7 @@ class EndpointSelector:
 
     def pod_metadata(self) -> Mapping[tuple[str, str], KubeObject]:
         """Return the labels of all pods by namespace and name; none if the source has only OVN's databases."""
-        return self._cluster.cache.get(
-            "labels of pods", self._read_pod_metadata, max_age=_LABEL_CACHE_SECONDS
-        ).value
-
-    def _read_pod_metadata(self) -> dict[tuple[str, str], KubeObject]:
-        try:
-            pods = self._cluster.source.list(PODS, cancel=self._cancel).items
-        except NotInSnapshotError:
-            return {}
-        # Without spec and status, because a thousand whole pods take megabytes.
-        return {
-            (pod.namespace, pod.name): KubeObject(Metadata(pod.name, pod.namespace, labels=pod.labels))
-            for pod in pods
-        }
+        return _pod_metadata(self._cluster)
 
     def _select(self, text: str) -> SelectedEndpoints:
         if text == ALL:
@@ -279,3 +267,16 @@ def _service_not_found(namespace: str, name: str, names: Iterable[str]) -> NotFo
     if similar := most_similar(name, names, _SIMILARITY):
         return NotFoundError(what, did_you_mean(f"svc/{namespace}/{similar}"))
     return NotFoundError(what, tr("Use svc/NAMESPACE/NAME; see kubectl get services -A."))
+
+
+@object_fact
+def _pod_metadata(cluster: Cluster) -> dict[tuple[str, str], KubeObject]:
+    try:
+        pods = cluster.source.list(PODS, cancel=current_cancel()).items
+    except NotInSnapshotError:
+        return {}
+    # Without spec and status, because a thousand whole pods take megabytes.
+    return {
+        (pod.namespace, pod.name): KubeObject(Metadata(pod.name, pod.namespace, labels=pod.labels))
+        for pod in pods
+    }

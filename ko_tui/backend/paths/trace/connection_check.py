@@ -95,7 +95,7 @@ class ConnectionCheck:
 
     def find_problem(self, first: TraceResult) -> Finding | None:
         """Return why the connection that a packet opens fails, or may; None if the packet and its reply arrive."""
-        result = pass_gateway(self._cluster, trace_deciding_packet(first, self.simulate), cancel=self._cancel)
+        result = pass_gateway(self._cluster, trace_deciding_packet(first, self.simulate))
         gateway = result.observed.gateway
         if gateway is not None:
             self.gateways.append(gateway)

@@ -10,19 +10,16 @@ from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.background import is_background_work
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.flows.groups import node_groups
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.listings import OpenFlowGroup, parse_groups
+from ko_tui.ovn.output.listings import OpenFlowGroup
 from ko_tui.util.regex import regex
 
-MAX_AGE = 300.0  # seconds for which the groups of a node are cached
 _SOURCE_FIELDS = {4: "ip_src", 6: "ipv6_src"}
 _ADDRESS_FIELDS = {"ip_src", "ipv6_src", "ip_dst", "ipv6_dst"}  # the same in all connections to a Service
 _HASH_FIELDS = regex(r'\bct_lb\w*\(.*hash_fields="([^"]*)"')
@@ -58,23 +55,8 @@ def _fields_in_flows(result: TraceResult) -> Collection[str]:
 def _fields_on_node(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> Collection[str]:
     """Return the fields that the sender's node hashes for the Service; none if they are not known."""
     node = result.plan.source.node
-
-    from ko_tui.backend.model.flows.openflow import DUMP_GROUPS  # loads the parsers of OpenFlow
-
-    def read() -> Sequence[OpenFlowGroup]:
-        try:
-            run = cluster.run(cluster.ovs(node), DUMP_GROUPS, timeout=8, cancel=cancel)
-            return parse_groups(require_success(run).stdout)
-        except (ExecCancelledError, RequestCancelledError):
-            raise
-        except KoError:
-            return ()  # the verdict covers all endpoints, so it does not depend on the groups
-
-    if not node or (is_background_work() and cluster.cache.peek(("groups", node)) is None):
-        return ()
-    return hashed_fields(
-        cluster.cache.get(("groups", node), read, max_age=MAX_AGE).value, result.service_endpoints
-    )
+    groups = node_groups(cluster, node, cancel)
+    return hashed_fields(groups, result.service_endpoints) if groups else ()
 
 
 def hashed_fields(groups: Sequence[OpenFlowGroup], endpoints: Collection[str]) -> Collection[str]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ipaddress
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.pods import FROM_VPC, GatewayPass, gateway_behind, read_gateway_pass
@@ -17,7 +16,7 @@ from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, split_port
 from ko_tui.ovn.verdict import Verdict
 
 
-def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
+def pass_gateway(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return the result with what a gateway pod does with the packet; unchanged if it is not delivered to one."""
     packet = result.plan.packet
     trace = result.traced
@@ -34,7 +33,7 @@ def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None
     number = packet.dst_port if packet.protocol in PORT_PROTOCOLS else 0
     flow = KernelPacket(source, target, str(packet.protocol), number, mark=FROM_VPC)
     try:
-        gateway = read_gateway_pass(cluster, kind, pod, flow, cancel)
+        gateway = read_gateway_pass(cluster, kind, pod, flow)
     except KoError as error:
         gateway = GatewayPass(kind, pod, flow, error=error.what)
     return result.with_observations(gateway=gateway)

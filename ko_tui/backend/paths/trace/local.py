@@ -16,10 +16,10 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import check_port, known_names
 from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
 from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan, TraceResult
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
-from ko_tui.backend.paths.trace.simulator_cache import SIMULATOR_LOCK, load_simulator
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

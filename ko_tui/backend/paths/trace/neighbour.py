@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.paths.diagnosis.bindings import place_on_nodes
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.local import run_local
 from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.backend.paths.trace.simulator_cache import southbound_is_cached
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace

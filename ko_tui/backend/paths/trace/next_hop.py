@@ -10,14 +10,12 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable
 from contextlib import suppress
-from functools import partial
 
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.background import is_background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -26,6 +24,7 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.names.lookup import owner_of_address
 from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.state.port_bindings import (
     PortBinding,
     PortBindings,
@@ -319,6 +318,12 @@ def _learned_mac(cluster: Cluster, address: str) -> str:
     return str(rows[0]["mac"]) if rows else ""
 
 
+@question_fact
+def _send_probe(cluster: Cluster, node: str, netns: str, address: str) -> CommandRun:
+    argv = ("timeout", "-k", "2", "8", "nsenter", f"--net={netns}", *_probe_command(address))
+    return cluster.run(cluster.cni(node), argv, timeout=12)
+
+
 def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     """Find a MAC address by ARP or neighbour discovery from the sender's network namespace, as the sender would."""
     model = current_model(cluster)
@@ -341,9 +346,7 @@ def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
             ),
             tr("Specify the MAC address of the gateway."),
         )
-    argv = ("timeout", "-k", "2", "8", "nsenter", f"--net={netns}", *_probe_command(address))
-    send = partial(cluster.run, cluster.cni(source.node), argv, timeout=12)
-    run = cluster.cache.get((argv, source.node), send, max_age=THIS_QUESTION).value
+    run = _send_probe(cluster, source.node, netns, address)
     macs = list(dict.fromkeys(mac.lower() for mac in _MAC.findall(run.stdout)))
     if not macs and run.stderr.startswith(("arping: ", "Raw IPv6 socket: ", "eth0: ")):  # it sent no request
         require_success(run)

@@ -8,6 +8,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import cached_names
+from ko_tui.backend.model.simulator import has_current_simulator
+from ko_tui.backend.model.state.port_bindings import last_bindings
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.paths.trace.crashed_checks import with_crashes
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
@@ -15,7 +17,7 @@ from ko_tui.backend.paths.trace.local import check_simulation, simulator_options
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.simulator_cache import has_current_simulator, lock_simulator
+from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.packet import IP_PROTOCOLS, is_address
 from ko_tui.ovn.simulate.conntrack import Tracker
@@ -69,9 +71,9 @@ def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) ->
             simulation = simulate_in_network(simulator, simulation, begins=not plan.request.ct) or simulation
     check_simulation(simulation)
     trace = simulation.trace()
-    bindings = cluster.cache.peek("port-bindings")
+    bindings = last_bindings(cluster)
     if bindings is not None and plan.source.node != plan.destination.node:
-        stop_at_unbound_ports(trace, plan.packet.inport, bindings.value)
+        stop_at_unbound_ports(trace, plan.packet.inport, bindings)
     model = Model(None)
     flows = explain_trace(trace, names=cached_names(cluster, plan.source, plan.destination))
     return TraceResult.diagnosed(plan, flows, model, engine="local", connections=simulation.tracker)

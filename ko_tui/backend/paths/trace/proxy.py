@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
-from ko_tui.backend.model.names.lookup import find_endpoint, known_port
+from ko_tui.backend.model.names.lookup import known_port
 from ko_tui.backend.model.packet_findings import info_note
-from ko_tui.backend.network.services.proxy import ProxiedService
+from ko_tui.backend.network.services.proxy import ProxiedService, endpoint_with_key
 from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, TO_PROXY
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.plan import plan_between
@@ -43,7 +42,7 @@ def trace_past_proxy(result: TraceResult, trace: Callable[[TracePlan], TraceResu
     cluster = result.model.cluster
     key = f"node//{result.diagnosis.deciding.facts['node']}"
     node = known_port(cluster, key.replace("node//", NODE_PORT))
-    node = node or cluster.cache.get(key, partial(find_endpoint, cluster, key, "")).value
+    node = node or endpoint_with_key(cluster, key)
     request = replace(
         plan.request,
         source=key,

@@ -11,6 +11,7 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.flows.owners import NorthboundRows
+from ko_tui.backend.model.simulator import load_for_replay
 from ko_tui.backend.paths.trace.local import simulator_options
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
@@ -22,8 +23,6 @@ from ko_tui.ovn.simulate.near_misses import NearMiss
 from ko_tui.ovn.simulate.random_choices import closest_simulation
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
-
-MAX_COPY_AGE = 30.0  # seconds; an older copy of the southbound database may lack a change that was just made
 
 
 class NearestFlow(Struct, frozen=True):
@@ -125,12 +124,14 @@ class Replay(Struct, frozen=True):
 
 @contextmanager
 def replay_trace(
-    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, max_age: float = MAX_COPY_AGE
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, may_download: bool = True
 ) -> Iterator[Replay]:
     """Simulate the packet of a trace with the same random choices. The simulator is locked inside the context."""
     plan = result.plan
     diagnosis = result.diagnosis
-    with lock_simulator(cluster, cancel=cancel, max_age=max_age) as simulator:
+    if may_download:
+        load_for_replay(cluster, cancel)
+    with lock_simulator(cluster, cancel=cancel) as simulator:
         microflow = plan.packet.microflow()
         options = simulator_options(plan)
         # Repeat the random choices, such as the backend, that reproduce the output of the original trace.

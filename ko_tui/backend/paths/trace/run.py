@@ -51,7 +51,7 @@ def run_trace(
     if connections is None:
         result = trace_worst_next_hop(result, lambda by_hop: trace_packet(cluster, by_hop, cancel))
     result = trace_deciding_packet(result, trace_later_packet)
-    result, plan_behind_gateway = _plan_behind_gateway(cluster, pass_gateway(cluster, result, cancel=cancel))
+    result, plan_behind_gateway = _plan_behind_gateway(cluster, pass_gateway(cluster, result))
     result = _with_details(cluster, result)
     if plan_behind_gateway is None:
         return result

@@ -16,6 +16,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, owner_of_address, pods_of
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
+from ko_tui.backend.model.simulator import update_simulator
 from ko_tui.backend.model.state.services import host_of, not_an_endpoint
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_pods
@@ -30,7 +31,7 @@ from ko_tui.backend.paths.trace.model import ServiceEndpoint, TracePlan, TraceRe
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.run import run_trace
-from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE, update_simulator
+from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
@@ -186,7 +187,7 @@ def _title(problem: Finding | None) -> str:
 
 def _known_pods(cluster: Cluster, service: Endpoint, backends: Sequence[str]) -> list[Endpoint]:
     """Return endpoints that include the pods behind a Service. Of other namespaces, only those pods are read."""
-    if (cluster.live or cluster.is_past) and cluster.cache.peek("inventory") is None:
+    if (cluster.live or cluster.is_past) and cluster.known_inventory() is None:
         pods = pods_of(cluster, service.namespace)
         elsewhere = set(map(host_of, backends)).difference(ip for pod in pods for ip in pod.ips)
         return [*pods, *nics_by_port_binding(cluster, elsewhere)]

@@ -14,8 +14,8 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.simulator import reload_simulator, update_bindings, update_simulator
 from ko_tui.backend.model.state.northd import northd_options
-from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.model.state.services import load_balancer_backends
 from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
 from ko_tui.backend.paths.trace.local import explain_flows, run_local, simulate_like_ovn_trace
@@ -23,12 +23,7 @@ from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wrong, run_ovn_trace
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
-from ko_tui.backend.paths.trace.simulator_cache import (
-    TRACE_AGE,
-    copy_notes,
-    load_simulator,
-    update_simulator,
-)
+from ko_tui.backend.paths.trace.simulator_cache import copy_notes
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.ovn_trace import parse
@@ -45,8 +40,7 @@ def trace_packet(
     if not cluster.live or connections is not None:
         return _simulate(cluster, plan, cancel, connections)
     copy_error = update_simulator(cluster, cancel)
-    with suppress(KoError):  # the diagnosis reports it
-        port_bindings(cluster, max_age=TRACE_AGE)
+    update_bindings(cluster)
     engine, why = _choose_engine(cluster, plan.request)
     if engine != "local":
         return _trace_in_cluster(cluster, plan, cancel, copy_error)
@@ -114,7 +108,7 @@ def _explain_output(
     check_trace(trace, real.run)
     if copy_error is None:
         with suppress(KoError):  # the trace is then shown as not checked
-            load_simulator(cluster, cancel=cancel, max_age=0.0)
+            reload_simulator(cluster, cancel)
         if simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.detailed, model, cancel):
             return simulated
     notes = []

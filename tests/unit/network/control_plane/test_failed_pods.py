@@ -28,9 +28,10 @@ from ko_tui.backend.model.checks import CheckResult, check_all
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.control_plane.failed_pods import MAX_PODS, all_failed_pods
+from ko_tui.backend.network.control_plane.failed_pods import MAX_PODS, _KnownFailures, all_failed_pods
 from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod
 from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.subject import Central, Components
@@ -195,10 +196,10 @@ def test_the_previous_log_is_explained_and_read_once_for_each_restart(broken: Br
     )
     assert finding.facts["message"] == "networks_overlap" and "10.16.0.0/24" in finding.evidence
     assert broken.findings() == [finding] and len(broken.requests) == 1
-    kept = broken.session.cache.peek("failed pods")
-    assert kept is not None
+    kept = session_state(broken.session, _KnownFailures).details
+    assert kept
     broken.fail(CONTROLLER, RECORDS["bad-token"], restartCount=8)
-    broken.session.cache.put("failed pods", kept.value)
+    session_state(broken.session, _KnownFailures).details = kept
     assert broken.findings()[0].facts["message"] == "unauthorized" and len(broken.requests) == 2
 
 

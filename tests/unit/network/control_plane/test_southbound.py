@@ -87,7 +87,7 @@ def test_a_new_mismatch_is_a_fault_once_it_has_lasted() -> None:
     _move_time(cluster, "2099-01-01T00:00:00Z")
     assert (_health(cluster).checked.problems, _health(cluster).in_progress) == ([], ["Logical_Switch new"])
     _move_time(cluster, f"2099-01-01T00:00:{NORTHD_DELAY:.0f}Z")
-    cluster.session.cache.put(translation._FIRST_SEEN, translation._compare(Model(cluster.session)))
+    cluster.session.refresh()
     assert [problem.label for problem in _health(cluster).checked.problems] == ["Logical_Switch new"]
 
 
@@ -105,7 +105,7 @@ def test_a_mismatch_without_a_log_is_remembered(
     assert health.not_checked and not health.checked.problems
     _move_time(cluster, "2099-01-01T00:00:00Z")
     monkeypatch.delattr(translation, "mismatches")  # the tables are unchanged
-    cluster.session.cache.put(translation._FIRST_SEEN, translation._compare(Model(cluster.session)))
+    cluster.session.refresh()
     assert [problem.label for problem in _health(cluster).checked.problems] == ["Logical_Switch new"]
 
 

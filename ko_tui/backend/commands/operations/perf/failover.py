@@ -43,7 +43,7 @@ class UnsafeFailoverError(ClusterError):
 
 def check_members_healthy(cluster: Cluster) -> None:
     """Raise UnsafeFailoverError unless every member of ovn-central is healthy."""
-    pods = [Pod(item) for item in cluster.app_pods(CENTRAL, max_age=0.0)]
+    pods = [Pod(item) for item in cluster.fresh_pods(CENTRAL)]
     if not pods:
         raise UnsafeFailoverError(tr("No ovn-central pod found in this cluster."))
     problems = {tr("{name} is not ready", name=pod.name) for pod in pods if not pod.is_ready}
@@ -101,7 +101,7 @@ def measure_recovery(
     on_text(tr("deleting {name}, which {roles}", name=old.name, roles=duty))
     began = time.monotonic()
     cluster.source.delete(PODS, old.namespace, old.name)
-    cluster.cache.forget()
+    cluster.forget()
 
     waiter = Waiter(cluster, seconds, cancel, patient=True)
     successor = _wait_for_leader(waiter, role, other_than=old.uid)
@@ -141,7 +141,7 @@ def _wait_for_leader(waiter: Waiter, role: LeaderRole, *, other_than: str = "") 
 
 
 def _leading_pod(cluster: Cluster, role: LeaderRole) -> Pod | None:
-    pods = [pod for pod in map(Pod, cluster.app_pods(CENTRAL, max_age=0.0)) if pod.is_ready]
+    pods = [pod for pod in map(Pod, cluster.fresh_pods(CENTRAL)) if pod.is_ready]
     if role == "northd":
         for pod, run in map_parallel(
             pods, lambda pod: cluster.run(tool_container(pod.raw), NORTHD_STATUS, timeout=8)
@@ -149,14 +149,14 @@ def _leading_pod(cluster: Cluster, role: LeaderRole) -> Pod | None:
             if not isinstance(run, KoError) and parse_northd(run.stdout, run.stderr).state == "active":
                 return pod
         return None
-    cluster.cache.forget(("leader", role))
+    cluster.forget_leader(role)
     leader = cluster.leader(role)
     return next((pod for pod in pods if leader.certain and pod.name == leader.pod.name), None)
 
 
 def _pending_recovery(cluster: Cluster, deleted_uid: str) -> str:
     """Return what ovn-central still lacks, or "". Raises UnsafeFailoverError while a member is unhealthy."""
-    pods = [Pod(item) for item in cluster.app_pods(CENTRAL, max_age=0.0)]
+    pods = [Pod(item) for item in cluster.fresh_pods(CENTRAL)]
     existing = find_workload(cluster, CENTRAL)
     if existing is None or any(pod.uid == deleted_uid for pod in pods):
         return tr("not replaced")

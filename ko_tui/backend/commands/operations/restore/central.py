@@ -204,7 +204,7 @@ class Central:
         """
 
         def pending() -> str:
-            self.cluster.cache.forget()
+            self.cluster.forget()
             for database in ("nb", "sb"):
                 if text := self._missing_members(database, members):
                     return text
@@ -219,7 +219,8 @@ class Central:
             )
 
         self._wait(pending)
-        return self.cluster.database("nb", cancel=self._cancel, max_age=0.0)
+        self.cluster.forget()
+        return self.cluster.database("nb", cancel=self._cancel)
 
     def _missing_members(self, database: DatabaseName, members: int) -> str:
         states = probe_members(self.cluster, database)
@@ -236,7 +237,7 @@ class Central:
         return ""
 
     def _count_rows(self, database: DatabaseName, table: str) -> int:
-        return len(self.cluster.rows(database, table, ("_uuid",), max_age=0.0).value)
+        return len(self.cluster.rows(database, table, ("_uuid",)).value)
 
     def restart_ovs(self, stamp: str) -> None:
         """Restart every Open vSwitch pod. A second call with the same ``stamp`` only waits."""

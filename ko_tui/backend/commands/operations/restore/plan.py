@@ -349,7 +349,7 @@ def _schema_warnings(cluster: Cluster, given: MemberFile) -> list[str]:
 
 def _examine_running_members(cluster: Cluster, journal: RestoreJournal) -> tuple[list[MemberFile], list[str]]:
     """Return the northbound files that can be read through ready pods, and the other nodes."""
-    pods = map(Pod, cluster.app_pods(CENTRAL, max_age=0.0))
+    pods = map(Pod, cluster.fresh_pods(CENTRAL))
     running = {pod.node: tool_container(pod.raw) for pod in pods if pod.is_ready}
     central = Central(cluster, "", cancel=Cancel(), seconds=60.0, pods=running)
     nodes = [member.node for member in journal.members]
@@ -397,7 +397,7 @@ def _warnings(cluster: Cluster, journal: RestoreJournal, replicas: int) -> list[
                 replicas=replicas,
             )
         )
-    for pod in cluster.app_pods(HELPER_APP, max_age=0.0):
+    for pod in cluster.fresh_pods(HELPER_APP):
         notes.append(
             tr(
                 "The pod {name} is left over from an earlier restore; ko-tui cleanup removes it.",

@@ -10,19 +10,19 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
-from ko_tui.backend.access.cluster.pods import CONTROLLER
 from ko_tui.backend.access.kinds.attachments import parse_attachments
 from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
+from ko_tui.backend.model.events import pod_error
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.model.state.pod_events import awaits_controller
-from ko_tui.backend.model.state.pod_messages import ComponentMessages, controller_errors, failed_attempt
+from ko_tui.backend.model.state.pod_messages import controller_errors, failed_attempt
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.subnets.refusals.addresses import AddressRequest
 from ko_tui.backend.network.subnets.refusals.annotations import (
@@ -57,7 +57,6 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.util.regex import regex
 
-ERROR_MAX_AGE = 60.0  # seconds for which an open screen keeps the error of a pod
 _NOT_FOUND = regex(r'(\w+)\.kubeovn\.io "([^"]+)" not found')
 _NO_SWITCH = regex(r'not found logical switch "([^"]+)"')
 
@@ -125,19 +124,9 @@ def check_request(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Pr
         NETWORK_ANNOTATIONS
     )
     if awaits_controller(pod) and not is_of_other_cni:
-        problem = find_refusal(model, subject, pod, _pod_error(model, pod.key))
+        problem = find_refusal(model, subject, pod, pod_error(model, pod.key))
         if isinstance(problem, Refusal):
             yield problem
-
-
-@fact("Event")
-def _pod_error(model: Model, key: str) -> str:
-    pod = model.object(Pod, key)
-    if pod is None:
-        return ""
-    messages = ComponentMessages(model.cluster, CONTROLLER, pod)
-    cache = model.cluster.cache
-    return cache.get(("pod error", key, pod.uid), lambda: messages.failure, max_age=ERROR_MAX_AGE).value
 
 
 @fact("logs")

@@ -149,10 +149,6 @@ class NatRows(RoutingDifference, frozen=True, kw_only=True):
     }
     rules: Sequence[Translation] = ()
 
-    @property
-    def broken_translations(self) -> Sequence[Translation]:
-        return self.rules
-
 
 class EgressRows(RoutingDifference, frozen=True):
     key = "drift.egress_gateway"

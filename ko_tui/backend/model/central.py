@@ -1,0 +1,49 @@
+"""The facts about ovn-central: what its daemons report, and the size of the southbound database."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from ko_tui.backend.access.cluster.pods import CENTRAL
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.replicas.database_size import SIZE_AGE, max_flows
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.members import PodRuns, member_commands, query_pods
+from ko_tui.backend.model.state.northd import NORTHD_STATUS
+from ko_tui.backend.model.unread import SkippedError
+from ko_tui.i18n import N_
+
+
+def query_daemons(model: Model, *needed: str) -> Sequence[PodRuns]:
+    """Return what the daemons of the budget report, if the ``needed`` ones are among them. Raises KoError."""
+    daemons = (model.budget or Budget()).daemons
+    if not set(needed).issubset(daemons):
+        raise SkippedError
+    commands: list[tuple[str, ...]] = []
+    for daemon in daemons:
+        commands += [NORTHD_STATUS] if daemon == "northd" else member_commands(daemon)
+    cluster = model.cluster
+    query = partial(query_pods, cluster, cluster.current_pods(CENTRAL), commands)
+    max_age = model.central_max_age("daemons", THIS_QUESTION)
+    return cluster.cache.get((query_daemons, daemons), query, max_age=max_age).value
+
+
+@fact(N_("MAC bindings"))
+def mac_binding_count(model: Model) -> int:
+    """Return the number of rows in MAC_Binding."""
+    return len(model.cluster.rows("sb", "MAC_Binding", ("_uuid",), max_age=SIZE_AGE).value)
+
+
+@fact(N_("logical flows"))
+def logical_flow_count(model: Model) -> int | None:
+    """Return the number of logical flows. On a live cluster it is an upper bound: counting can block the SB leader."""
+    if model.cluster.live:
+        return max_flows(model.cluster, model.central_max_age("size", SIZE_AGE))
+    from ko_tui.backend.model.flows.logical import (
+        flow_counts,
+    )  # slow to import, and only needed for a snapshot
+
+    return sum(flow_counts(model.cluster).value.values())

@@ -1,0 +1,66 @@
+"""When the warnings of Kubernetes are listed. Events are not watched. All functions raise KoError."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from math import inf
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CONTROLLER
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.kinds.events import Event
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.source import EVENTS
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.pod_messages import ComponentMessages
+
+REPEAT_SECONDS = 360.0  # client-go sends an event that keeps occurring at least every five minutes
+REREAD_SECONDS = 60.0
+
+
+def object_warnings(
+    model: Model,
+    read: Callable[[Model], list[Event]],
+    was_edited: Callable[[Model, float], bool],
+    *,
+    has_webhook: bool,
+) -> list[Event]:
+    """Return the warnings of ``read``. It is repeated only while there are any, and after an object ``was_edited``."""
+    cache = model.cluster.cache
+    fetch = partial(read, model)
+    # An object that the webhook refuses changes nothing.
+    cached = cache.get(read, fetch, max_age=REPEAT_SECONDS if has_webhook else inf)
+    if cached.value or cached.taken_at < cache.renewed_at or was_edited(model, cached.age + REREAD_SECONDS):
+        cached = cache.get(read, fetch, max_age=REREAD_SECONDS)
+    return cached.value
+
+
+def node_warnings(cluster: Cluster, max_age: float = THIS_QUESTION) -> list[Event]:
+    """Return the warnings about nodes, which are in the namespace default. Raises KoError."""
+
+    def fetch() -> list[Event]:
+        listing = cluster.source.list(
+            EVENTS, namespace="default", field_selector="type=Warning", cancel=current_cancel()
+        )
+        return [event for event in map(Event, listing.items) if event.object_kind == "Node"]
+
+    return cluster.cache.get(node_warnings, fetch, max_age=max_age).value
+
+
+def last_node_warnings(cluster: Cluster) -> list[Event]:
+    """Return the warnings that the last status has listed to choose its nodes, or else new ones."""
+    return node_warnings(cluster, inf)
+
+
+@fact("Event")
+def pod_error(model: Model, key: str) -> str:
+    """Return why kube-ovn-controller has failed to set up a pod, or ""."""
+    pod = model.object(Pod, key)
+    if pod is None:
+        return ""
+    messages = ComponentMessages(model.cluster, CONTROLLER, pod)
+    cache = model.cluster.cache
+    return cache.get(("pod error", key, pod.uid), lambda: messages.failure, max_age=REREAD_SECONDS).value

@@ -1,0 +1,32 @@
+"""The OpenFlow groups of a node, with which it chooses the backend of a Service."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.backend.access.cluster.background import is_background_work
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.errors import KoError
+from ko_tui.ovn.output.listings import OpenFlowGroup, parse_groups
+
+MAX_AGE = 300.0  # seconds
+
+
+def node_groups(cluster: Cluster, node: str, cancel: Cancel | None) -> Sequence[OpenFlowGroup]:
+    """Return the groups of a node; none if they cannot be read. Background work queries no further node."""
+    from ko_tui.backend.model.flows.openflow import DUMP_GROUPS  # loads the parsers of OpenFlow
+
+    def read() -> Sequence[OpenFlowGroup]:
+        try:
+            run = cluster.run(cluster.ovs(node), DUMP_GROUPS, timeout=8, cancel=cancel)
+            return parse_groups(require_success(run).stdout)
+        except (ExecCancelledError, RequestCancelledError):
+            raise
+        except KoError:
+            return ()  # the verdict covers all endpoints, so it does not depend on the groups
+
+    if not node or (is_background_work() and cluster.cache.peek(("groups", node)) is None):
+        return ()
+    return cluster.cache.get(("groups", node), read, max_age=MAX_AGE).value

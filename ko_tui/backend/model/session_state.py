@@ -1,0 +1,63 @@
+"""What a session carries from one question to the next, such as the last result that an update starts from."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable
+from functools import partial
+from math import inf
+from typing import Generic, TypeVar
+
+from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.util.clock import now
+
+T = TypeVar("T")
+
+# In seconds.
+EXPLANATION_AGE = 300.0
+STATUS_AGE = 9.0
+STRICT_STATUS_AGE = 60.0  # in strict mode, where the databases are not followed
+
+
+def session_state(cluster: Cluster, kind: type[T]) -> T:
+    """Return the session's only instance of a class."""
+    return cluster.cache.get(kind, kind, max_age=inf).value
+
+
+def state_since_refresh(cluster: Cluster, kind: type[T], **options: object) -> T:
+    """Return the session's only instance of a class. A refresh by the user replaces it."""
+    cached = cluster.cache.peek(kind)
+    if cached is not None and cached.taken_at < cluster.refreshed_at:
+        cluster.cache.forget(kind)
+    return cluster.cache.get(kind, partial(kind, **options), max_age=inf).value
+
+
+class Explanations(Generic[T]):
+    """What was found out about lasting problems, by their identity. Each use has a subclass as its state."""
+
+    def __init__(self) -> None:
+        self._found: dict[Hashable, Cached[T]] = {}
+
+    def of(self, identity: Hashable, explain: Callable[[], T]) -> T:
+        """Return the explanation of a problem. ``explain`` is called for a new problem, and then rarely."""
+        found = self._found.get(identity)
+        if found is None or found.age > EXPLANATION_AGE:
+            found = self._found[identity] = Cached(explain(), now())
+        return found.value
+
+    def keep_only(self, lasting: Iterable[Hashable]) -> None:
+        """Forget all other problems. One that comes back has a new cause."""
+        for identity in set(self._found).difference(lasting):
+            self._found.pop(identity, None)
+
+
+def share_status(cluster: Cluster, status: object) -> None:
+    """Offer a new status to the other screens."""
+    cluster.cache.put(shared_status, status)
+
+
+def shared_status(cluster: Cluster, collect: Callable[[], T]) -> Cached[T]:
+    """Return the status that a screen has just collected, or else a new one."""
+    max_age = STRICT_STATUS_AGE if cluster.options.mode == STRICT else STATUS_AGE
+    return cluster.cache.get(shared_status, collect, max_age=max_age)
