@@ -20,12 +20,12 @@ STATUS_AGE = 9.0
 STRICT_STATUS_AGE = 60.0  # in strict mode, where the databases are not followed
 
 
-def session_state(cluster: Cluster, kind: type[T]) -> T:
+def session_state(cluster: Cluster, kind: Callable[[], T]) -> T:
     """Return the session's only instance of a class."""
     return cluster.cache.get(kind, kind, max_age=inf).value
 
 
-def state_since_refresh(cluster: Cluster, kind: type[T], **options: object) -> T:
+def state_since_refresh(cluster: Cluster, kind: Callable[..., T], **options: object) -> T:
     """Return the session's only instance of a class. A refresh by the user replaces it."""
     cached = cluster.cache.peek(kind)
     if cached is not None and cached.taken_at < cluster.refreshed_at:

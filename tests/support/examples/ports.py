@@ -65,9 +65,11 @@ def _disable(cluster: ChangedCluster, port: str) -> None:
     cluster.set("Logical_Switch_Port", port, enabled=False)
 
 
-def _share_mac(cluster: ChangedCluster, port: str) -> None:
+def _share_mac(
+    cluster: ChangedCluster, port: str, other: str = "db-0.prod", address: str = "10.16.0.21"
+) -> None:
     mac = cluster.south_row("Port_Binding", f'logical_port="{port}"')["mac"].split()[0]
-    _set(cluster, "db-0.prod", mac=f"{mac} 10.16.0.21")
+    _set(cluster, other, mac=f"{mac} {address}")
 
 
 def _await_activation(cluster: ChangedCluster, port: str) -> None:
@@ -154,8 +156,12 @@ _FAULTS: Sequence[tuple[type[Problem], Callable[..., None], Sequence[tuple[str, 
     (rows.Missing, partial(_set, logical_port="other"), _ALL),
     (rows.Disabled, _disable, _ALL),
     (rows.WrongMac, partial(_set, mac="02:00:00:00:00:77"), _ALL),
-    (rows.SharedAddress, _share_mac, (_POD, _BACKEND, _NODE)),
-    (interface.InterfaceDown, partial(_edit_interface, link_state="down"), _ALL),
+    (rows.SharedAddress, _share_mac, (_POD, _BACKEND)),
+    (
+        interface.InterfaceDown,
+        partial(_edit_interface, link_state="down"),
+        _PODS,
+    ),  # a node has node.ovn0_down
     (interface.InterfaceLost, partial(_edit_interface, ofport=-1), _ALL),
     (interface.NotUp, partial(_set, up=False), [_BACKEND, _NODE]),
     (migration.NotActivated, _await_activation, [_POD]),
@@ -172,6 +178,13 @@ EXAMPLES = [
         Example(problem, _VM, partial(_on_vm, change), f"default/server {_VM} tcp 8080", _VM, variant="vm")
         for problem, change, _ in _FAULTS
         if not issubclass(problem, binding.NodeUnbound | inside.InsidePod)  # the guest of a VM is not read
+    ),
+    Example(
+        rows.SharedAddress,
+        _NODE[0],
+        partial(_share_mac, port=_NODE[1], other=f"node-{OTHER}", address="100.64.0.2"),
+        _NODE[2],
+        _NODE[0],
     ),
     Example(
         binding.GatewayUnbound,

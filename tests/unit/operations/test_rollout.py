@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -21,7 +20,7 @@ class Workloads:
     def __init__(self, *available: int) -> None:
         self.available = [*available]
         self.source = self
-        self.cache = SimpleNamespace(forget=lambda *_: None)
+        self.forget = staticmethod(lambda: None)
 
     def namespace_of(self, _component: str) -> str:
         return self.namespace

@@ -41,7 +41,9 @@ class NoChassis(Problem, frozen=True):
         return Verdict.DROPPED if destination else Verdict.UNKNOWN
 
     def explains(self, other: Problem) -> bool:
-        return other.key == "port.unbound"  # a NIC depends on its node
+        from ko_tui.backend.network.ports.binding import Unbound  # ports depend on nodes, and import them
+
+        return other.key == Unbound.key
 
 
 class NoChassisAtAll(NoChassis, frozen=True):
