@@ -20,7 +20,7 @@ class Workloads:
     def __init__(self, *available: int) -> None:
         self.available = [*available]
         self.source = self
-        self.forget = staticmethod(lambda: None)
+        self.forget = lambda: None
 
     def namespace_of(self, _component: str) -> str:
         return self.namespace
