@@ -189,7 +189,6 @@ SCREEN_MODES: tuple[ScreenMode, ...] = (
         "[ENDPOINT [FILTER]]",
         "endpoint",
     ),
-    ScreenMode("operations", "", N_("Operations"), N_("checks and repairs"), ("operations", "ops"), "[NAME]"),
     ScreenMode(
         "netpol",
         "",
@@ -241,14 +240,6 @@ EVERYWHERE: tuple[Command, ...] = (
     ),
     Command("app.exact", None, N_("Show the shell commands behind this view"), colon=("shell",)),
     Command("app.raw", Shortcut.RAW, N_("Show raw output")),
-    Command(
-        "app.test",
-        None,
-        N_("Run the connectivity tests in a file"),
-        colon=("test",),
-        usage="[FILE]",
-        complete="file",
-    ),
     Command(
         "app.explain",
         None,
