@@ -390,6 +390,10 @@ class Cluster:
         query = RowQuery(database, table, tuple(columns), tuple(where), record)
         return self.select([query], max_age=max_age)[0]
 
+    def fresh_rows(self, database: DatabaseName, table: str, columns: Sequence[str]) -> list[Row]:
+        """Return :meth:`rows` with every earlier write, for code that makes or awaits a change."""
+        return self.rows(database, table, columns, max_age=0.0).value
+
     def select(self, queries: Sequence[RowQuery], *, max_age: float = ROWS_AGE) -> list[Cached[list[Row]]]:
         """Return the rows of each query: from the copy if it is in memory, else by one exec for each database.
 

@@ -237,7 +237,7 @@ class Central:
         return ""
 
     def _count_rows(self, database: DatabaseName, table: str) -> int:
-        return len(self.cluster.rows(database, table, ("_uuid",)).value)
+        return len(self.cluster.fresh_rows(database, table, ("_uuid",)))
 
     def restart_ovs(self, stamp: str) -> None:
         """Restart every Open vSwitch pod. A second call with the same ``stamp`` only waits."""

@@ -42,7 +42,7 @@ _COLLECTOR_TABLE = "Flow_Sample_Collector_Set"
 
 def global_options(cluster: Cluster) -> Mapping[str, str]:
     """Return the current options of NB_Global, without using the cache."""
-    rows = cluster.rows("nb", "NB_Global", ("options",), max_age=0).value
+    rows = cluster.fresh_rows("nb", "NB_Global", ("options",))
     return dict(rows[0]["options"] or {}) if rows else {}
 
 
