@@ -36,7 +36,7 @@ class SharedSession:
                 yield saved
             return
         session = self._open()
-        session.cache.forget()
+        session.forget()
         session.source.forget()
         watchdog = threading.Timer(GRACE_SECONDS, self._close_if_silent, (session,))
         watchdog.daemon = True

@@ -8,6 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import NETWORK_POLICIES, PODS, NotInSnapshotError
+from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.i18n import N_, join, tr
@@ -27,7 +28,6 @@ _GROUPS = {  # of two with the same members, the earlier one is named
 }
 _GENERATED_LABELS = frozenset({"pod-template-hash", "controller-revision-hash", "pod-template-generation"})
 _MAX_EXCEPTIONS = 3
-_LABEL_CACHE_SECONDS = 60.0
 _Group = tuple[str, str, str]  # a key of _GROUPS, a name, and a namespace
 
 
@@ -107,21 +107,18 @@ def workload_key(pod: Endpoint) -> str:
     return f"{pod.namespace}/{workload or pod.short_name}"
 
 
+@object_fact
 def _pod_metadata(cluster: Cluster) -> Mapping[tuple[str, str], KubeObject]:
     """Return the labels of all pods by namespace and name; none if the source has only OVN's databases."""
-
-    def read() -> dict[tuple[str, str], KubeObject]:
-        try:
-            pods = cluster.source.list(PODS).items
-        except NotInSnapshotError:
-            return {}
-        # Without spec and status, because a thousand whole pods take megabytes.
-        return {
-            (pod.namespace, pod.name): KubeObject(Metadata(pod.name, pod.namespace, labels=pod.labels))
-            for pod in pods
-        }
-
-    return cluster.cache.get("labels of pods", read, max_age=_LABEL_CACHE_SECONDS).value
+    try:
+        pods = cluster.source.list(PODS).items
+    except NotInSnapshotError:
+        return {}
+    # Without spec and status, because a thousand whole pods take megabytes.
+    return {
+        (pod.namespace, pod.name): KubeObject(Metadata(pod.name, pod.namespace, labels=pod.labels))
+        for pod in pods
+    }
 
 
 def _title(group: _Group) -> str:
