@@ -15,6 +15,7 @@ from ko_tui.backend.access.cluster import all_nodes
 from ko_tui.cli.entry import main
 from tests.lab.command_line import CommandLine
 from tests.support.lab.handle import ApiOnlyLab
+from tests.support.lab.recorded import chart_container
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import CONTROL, NAMESPACE, NODES, WORKER, WORKER2
 
@@ -266,7 +267,16 @@ def test_settings_of_every_node(running_lab: RunningLab, line: CommandLine) -> N
         assert told["mtu"]["evidence"] == "1400 over br-phys with 1500" and told["mtu"]["severity"] == "ok"
 
 
+def set_cni_image(lab: ApiOnlyLab, image: str) -> None:
+    for entry in lab.server.store.all(lab.server.controllers.pods, NAMESPACE)[0]:
+        if entry.labels.get("app") == "kube-ovn-cni":
+            lab.patch(
+                "Pod", entry.name, NAMESPACE, lambda pod: pod["spec"]["containers"][0].update(image=image)
+            )
+
+
 def test_modules_of_old_releases_only(own_api: ApiOnlyLab, line: CommandLine) -> None:
+    set_cni_image(own_api, "kubeovn/kube-ovn:v1.12.22")
     install = ("tuning", "install-fastpath", "centos7", "--allow-write")
     done = line(own_api, *install)
     assert done.status == 2 and "centos7-compile:v1.12.22" in done.out and "No changes were made" in done.err
@@ -277,19 +287,20 @@ def test_modules_of_old_releases_only(own_api: ApiOnlyLab, line: CommandLine) ->
         assert bash.returncode == 0, bash.stderr
     wrong = line(own_api, "tuning", "install-stt", "debian", "--allow-write")
     assert wrong.status == 2 and "Use centos7 or centos8" in wrong.err
-    for entry in own_api.server.store.all(own_api.server.controllers.pods, NAMESPACE)[0]:
-        if entry.labels.get("app") == "kube-ovn-cni":
-
-            def newer(pod: Object) -> None:
-                pod["spec"]["containers"][0]["image"] = "kubeovn/kube-ovn:v1.13.0"
-
-            own_api.patch("Pod", entry.name, NAMESPACE, newer)
+    set_cni_image(own_api, "kubeovn/kube-ovn:v1.13.0")
     for action in ("install-fastpath", "local-install-stt", "remove-fastpath", "remove-stt"):
         done = line(own_api, "tuning", action, "centos7", "--allow-write", "--yes", action)
         assert done.status == 2 and "existed from 1.10 to 1.12" in done.err, done
 
 
-def test_the_module_is_removed(running_lab: RunningLab, line: CommandLine) -> None:
+def test_the_module_is_removed(
+    running_lab: RunningLab, line: CommandLine, request: pytest.FixtureRequest
+) -> None:
+    request.addfinalizer(
+        lambda: set_cni_image(running_lab, chart_container("DaemonSet", "kube-ovn-cni")["image"])
+    )
+    set_cni_image(running_lab, "kubeovn/kube-ovn:v1.12.22")
+
     def files(name: str) -> list[Path]:
         return [running_lab.cluster.node_place(n).path("/tmp") / name for n in sorted(NAMES)]
 

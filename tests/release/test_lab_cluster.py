@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.folders import ROOT
-from tests.support.lab import northbound
+from tests.support.lab import recorded
 from tests.support.lab.cluster import Lab, LabFailed, clean_stale
 from tests.support.lab.places import NETNS, alive, processes, until
 from tests.support.lab.sockets import inside
@@ -288,9 +288,9 @@ def test_what_a_killed_run_left_is_cleaned(lab_cluster: Lab) -> None:
 
 
 def test_a_start_that_fails_half_way_leaves_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(northbound, "argv", lambda: ["no-such-command"])
+    monkeypatch.setattr(recorded, "topology_rows", lambda: [["Port_Group", "a", "", {"no_such_column": 1}]])
     lab = Lab()
-    with pytest.raises(LabFailed, match="no-such-command"):
+    with pytest.raises(LabFailed, match="no_such_column"):
         lab.start()
     assert not list(NETNS.glob(f"kl{lab.id}-*"))
     assert not lab.directory.exists()

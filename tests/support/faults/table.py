@@ -22,7 +22,7 @@ POD_ROUTES = (
 )
 OVN0_MAC = (
     f"{WORKER2}: ovs-vsctl set interface ovn0 'mac=\"{{}}\"'; ip addr replace fd00:100:64::4/112 dev ovn0 nodad; "
-    f"{POD_ROUTES}; ip -6 route replace fd00:10:16::/112 via fd00:100:64::1 dev ovn0"
+    f"{POD_ROUTES}; ip -6 route replace fd00:10:16::/112 via fd00:100:64::1 dev ovn0 src fc00:172:18::4"
 )
 NORTHD = [f"central-{number}: ovn-appctl -t ovn-northd {{}}" for number in range(3)]
 DENY = "ovn-default to-lport 3100 'outport==\"web-0.default\" && ip4'"
@@ -545,7 +545,7 @@ FAULTS = (
         [f"{WORKER2}: ip link set ovn0 down"],
         [
             f"{WORKER2}: ip link set ovn0 up; ip addr replace fd00:100:64::4/112 dev ovn0; {POD_ROUTES}; "
-            "ip -6 route replace fd00:10:16::/112 via fd00:100:64::1 dev ovn0"
+            "ip -6 route replace fd00:10:16::/112 via fd00:100:64::1 dev ovn0 src fc00:172:18::4"
         ],
     ),
     # -- The receiver is where the packets go, whatever the trace tells --

@@ -10,8 +10,10 @@ from tests.support.generated_faults.change import Change, Draw
 from tests.support.lab import central
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import LabFailed, until
+from tests.support.lab.row_loader import load_rows
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES, dotted
+from tests.support.recordings import FlatRow
 
 _TABLES = (
     "ACL", "Address_Set", "Load_Balancer", "Logical_Router", "Logical_Router_Policy", "Logical_Router_Port",
@@ -29,6 +31,17 @@ def northbound(command: str, *names: str) -> Change:
         lab.cluster.sync()
 
     return Change(f"ovn-nbctl {command}", apply, names)
+
+
+def added_rows(rows: list[FlatRow]) -> Change:
+    """Return a change that adds northbound rows."""
+
+    def apply(lab: RunningLab, stack: ExitStack) -> None:
+        stack.callback(_restore, lab.cluster, _rows(lab.cluster, lab.cluster.leader("nb")))
+        load_rows(lab.cluster, rows)
+        lab.cluster.sync()
+
+    return Change(f"add {rows}", apply, ())
 
 
 def _rows(lab: Lab, leader: int) -> Rows:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace
@@ -10,15 +9,16 @@ from typing import Any
 
 from tests.support.generated_faults.change import Change, Draw, shell
 from tests.support.generated_faults.connections import DNS, WEB
-from tests.support.generated_faults.databases import endpoint, northbound
+from tests.support.generated_faults.databases import added_rows, endpoint, northbound
 from tests.support.generated_faults.network import nat_command
-from tests.support.lab import northbound_rules
 from tests.support.lab.objects.services import slice_name
+from tests.support.lab.recorded import ACL_TIER, policy_rows
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES, NetworkPolicy, Service, pod
-from tests.support.lab.transaction import Transaction, kube_ovn
+from tests.support.recordings import FlatRow
 
 Object = dict[str, Any]
+_VENDOR = {"vendor": "kube-ovn"}
 _ENTRIES = {"acls": r"acls|ACL \d+ of", "policyRoutes": r"policyRoutes|Policy route \d+ of"}
 
 
@@ -40,33 +40,30 @@ def _edit(kind: str, name: str, namespace: str, edit: Callable[[Object], None]) 
     return Change(f"edit {kind} {name}", apply, (name,))
 
 
-def _append(kind: str, name: str, field: str, entry: Object, rows: Transaction) -> Change:
+def _append(kind: str, name: str, field: str, entry: Object, row: FlatRow) -> Change:
     edit = _edit(kind, name, "", lambda item: item["spec"].setdefault(field, []).append(entry))
-    parts = [edit, northbound(shlex.join(rows.argv()))]
+    parts = [edit, added_rows([row])]
     return _together(f"{kind} {name}: add {entry} to {field}", parts, f"{kind} {name}", _ENTRIES[field])
 
 
 def _subnet_acl(draw: Draw) -> Change:
-    name, rows = draw.subnet.name, Transaction()
+    name = draw.subnet.name
     entry = {
         "direction": draw.one("from-lport", "to-lport"),
         "priority": draw.number(1000, 1999),
         "match": draw.ovn_match(),
         "action": draw.one("drop", "reject", "allow-related"),
     }
-    rows.create(
-        "ACL", ("Logical_Switch", name, "acls"), **entry, external_ids=kube_ovn(parent=name, subnet=name)
-    )
-    return _append("Subnet", name, "acls", entry, rows)
+    ids = {"parent": name, "subnet": name, **_VENDOR}
+    row = ["Logical_Switch", name, "acls", {**entry, "tier": ACL_TIER, "external_ids": ids}]
+    return _append("Subnet", name, "acls", entry, row)
 
 
 def _policy_route(draw: Draw) -> Change:
-    name, rows = draw.subnet.vpc, Transaction()
+    name = draw.subnet.vpc
     entry = {"priority": draw.number(29100, 32700), "match": draw.ovn_match(), "action": "drop"}
-    rows.create(
-        "Logical_Router_Policy", ("Logical_Router", name, "policies"), **entry, external_ids=kube_ovn()
-    )
-    return _append("Vpc", name, "policyRoutes", entry, rows)
+    row = ["Logical_Router", name, "policies", {**entry, "external_ids": _VENDOR}]
+    return _append("Vpc", name, "policyRoutes", entry, row)
 
 
 def _network_policy(draw: Draw) -> Change:
@@ -74,8 +71,6 @@ def _network_policy(draw: Draw) -> Change:
     peers = draw.one({}, {"app": "web"}, {"app": "server"}, {"role": "client"})
     protocol = "TCP" if draw.protocol == "tcp" else "UDP"
     policy = NetworkPolicy(name, namespace, draw.pod.labels, "default", peers, protocol, draw.port)
-    rows = Transaction()
-    northbound_rules.network_policy(rows, policy)
 
     def apply(lab: RunningLab, stack: ExitStack) -> None:
         item = lab.get("NetworkPolicy", "np1", "prod") | {"metadata": {"name": name, "namespace": namespace}}
@@ -85,7 +80,7 @@ def _network_policy(draw: Draw) -> Change:
         kind = lab.server.catalogue.of("NetworkPolicy")
         lab.server.store.create(kind, item)
         stack.callback(lab.server.store.delete, kind, namespace, name)
-        northbound(shlex.join(rows.argv())).apply(lab, stack)
+        added_rows(policy_rows(policy)).apply(lab, stack)
 
     return Change(f"create {policy}", apply, (name,))
 

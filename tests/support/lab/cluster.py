@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Literal, Self
 
-from tests.support.lab import central, northbound, workloads
+from tests.support.lab import central, recorded, workloads
 from tests.support.lab.places import (
     NETNS,
     PATIENCE,
@@ -32,6 +32,7 @@ from tests.support.lab.places import (
     send_signal,
     until,
 )
+from tests.support.lab.row_loader import load_rows
 from tests.support.lab.sockets import Servers, ask
 from tests.support.lab.topology import LISTENERS, NODES, PODS, Node, Pod, node, pod
 
@@ -134,10 +135,11 @@ class Lab:
             list(pool.map(lambda n: workloads.start_switch(self, n), NODES))
             central.start_first(self)
             list(pool.map(lambda i: central.join(self, i), (1, 2)))
-            list(pool.map(lambda i: central.start_northd(self, i), (0, 1, 2)))
+            central.start_northd(self, 0)  # the active one in the recorded rows
             loading = pool.submit(self._load)
             list(pool.map(lambda n: workloads.start_controller(self, n), NODES))
             list(pool.map(lambda n: workloads.plug_pods(self, n, pods), NODES))
+            list(pool.map(lambda i: central.start_northd(self, i), (1, 2)))
             loading.result()
         self._servers = Servers(self, LISTENERS if self.has_topology else ())
         self._servers.start()
@@ -150,7 +152,7 @@ class Lab:
 
     def _load(self) -> None:
         if self.has_topology:
-            self.nbctl(*northbound.argv(), seconds=30)
+            load_rows(self, recorded.topology_rows())
 
     def sync(self, seconds: int = 40) -> None:
         """Wait until every node has the flows of the northbound database as it is now."""

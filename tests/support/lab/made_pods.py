@@ -17,9 +17,10 @@ import sys
 import threading
 from typing import TYPE_CHECKING
 
-from tests.support.lab import northbound, workloads
+from tests.support.lab import recorded, workloads
 from tests.support.lab.api.runtime import Sandbox
 from tests.support.lab.places import NETNS, LabFailed, end, environment, processes, run, until
+from tests.support.lab.row_loader import load_rows
 from tests.support.lab.topology import Pod, node, subnet
 
 if TYPE_CHECKING:
@@ -70,7 +71,8 @@ class MadePods:
         if ips:
             run("ip", "netns", "add", self.lab.netns(pod.key))
             workloads.plug_pods(self.lab, node(pod.node), (pod,))
-            self.lab.nbctl("--wait=hv", *northbound.new_pod_argv(pod))
+            load_rows(self.lab, recorded.pod_rows(pod))
+            self.lab.sync()
             notes = {
                 f"ovn.kubernetes.io/{key}": value
                 for key, value in {

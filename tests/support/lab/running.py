@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ from tests.support.lab.central_pods import ClusterRuntime
 from tests.support.lab.cluster import Database, Lab, clean_stale
 from tests.support.lab.handle import TOKENS, ApiOnlyLab
 from tests.support.lab.image import Image
+from tests.support.lab.leader_vips import follow_leaders
 from tests.support.lab.leaders import Role
 from tests.support.lab.places import until
 from tests.support.lab.real.server import RealServer, assets
@@ -79,6 +81,9 @@ class RunningLab(ApiOnlyLab):
     def _leads(self, node: str) -> dict[Role, bool]:
         assert isinstance(self.runtime, ClusterRuntime)
         return self.runtime.leads(node)
+
+    def _background(self) -> list[Any]:
+        return [*super()._background(), partial(follow_leaders, self, self.cluster)]
 
     def _cluster_faults(self) -> dict[str, Callable[..., Any]]:
         cluster = self.cluster

@@ -1,7 +1,7 @@
 """What the lab consists of: nodes, subnets, pods, Services and policies, named and numbered as Kube-OVN does it.
 
-The OVN databases (``northbound.py``), the pods' network namespaces (``cluster.py``) and the Kubernetes objects are all
-made from these declarations. Names, external_ids and priorities: kube-ovn pkg/util/const.go and pkg/controller.
+The pods' network namespaces (``cluster.py``) and the Kubernetes objects are made from these declarations.
+The northbound rows are a recording for those objects (``recorded.py``), so a change here needs a new recording.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ from typing import Literal
 
 DEFAULT_VPC = "ovn-cluster"
 NAMESPACE = "kube-system"
-IMAGE = "kubeovn/kube-ovn:v1.12.22"
 
 PodKind = Literal["normal", "statefulset", "host", "vm", "pending", "completed", "hostile"]
 
@@ -30,6 +29,12 @@ class Node:
     join4: str
     join6: str
     chassis: str
+    ip6: str = ""
+
+    @property
+    def ips(self) -> tuple[str, ...]:
+        """The InternalIPs."""
+        return (self.ip, self.ip6) if self.ip6 else (self.ip,)
 
     @property
     def lsp(self) -> str:
@@ -157,21 +162,6 @@ class NetworkPolicy:
     port: int
 
 
-@dataclass(frozen=True)
-class SecurityRule:
-    priority: int
-    protocol: Literal["icmp", "tcp", "udp", "all"]
-    remote: str  # CIDR
-    ports: tuple[int, int] = (0, 0)
-
-
-@dataclass(frozen=True)
-class SecurityGroup:
-    name: str
-    ingress: tuple[SecurityRule, ...]
-    egress: tuple[SecurityRule, ...]
-
-
 NODES = (
     Node(
         "kube-ovn-control-plane",
@@ -179,6 +169,7 @@ NODES = (
         "100.64.0.2",
         "fd00:100:64::2",
         "a35a4e70-4b8f-4f1c-9a58-0c4f4f5a0001",
+        "fc00:172:18::2",
     ),
     Node(
         "kube-ovn-worker",
@@ -186,6 +177,7 @@ NODES = (
         "100.64.0.3",
         "fd00:100:64::3",
         "5d1f3c0e-93a1-4c60-8a7e-0c4f4f5a0002",
+        "fc00:172:18::3",
     ),
     Node(
         "kube-ovn-worker2",
@@ -193,6 +185,7 @@ NODES = (
         "100.64.0.4",
         "fd00:100:64::4",
         "e0c1b7b2-6f0d-4f8c-b6ac-0c4f4f5a0003",
+        "fc00:172:18::4",
     ),
 )
 CONTROL, WORKER, WORKER2 = (node.name for node in NODES)
@@ -209,7 +202,6 @@ SUBNETS = (
 EXTERNAL_GATEWAY = "203.0.113.1"
 SNAT_ADDRESS = "203.0.113.254"
 EIP, EIP_TARGET = "203.0.113.10", "10.16.0.12"
-SNAT_SUBNET = "dhcp-net"
 GATEWAY_NODE = WORKER2
 NAT_SOURCES = ("10.17.0.0/16", EIP_TARGET)
 # The policy routes of the default Vpc. Without them, the distributed gateway (29000) sends these sources to their node.
@@ -339,15 +331,6 @@ LEADER_SERVICES = {
     "ovn-sb": ("10.96.0.22", 6642, "ovn-sb-leader"),
     "ovn-northd": ("10.96.0.23", 6643, "ovn-northd-leader"),
 }
-
-POLICIES = (NetworkPolicy("np1", "prod", {"app": "api"}, "default", {"role": "client"}, "TCP", 80),)
-SECURITY_GROUPS = (
-    SecurityGroup(
-        "sg1",
-        (SecurityRule(1, "icmp", "0.0.0.0/0"), SecurityRule(2, "tcp", "10.16.0.0/16", (5432, 5432))),
-        (SecurityRule(1, "all", "0.0.0.0/0"),),
-    ),
-)
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from tests.support.lab import central
@@ -133,10 +134,13 @@ def stop_switch(lab: Lab, node: Node) -> None:
 
 def _address_node(lab: Lab, node: Node) -> None:
     device = "eth0" if lab.has_kernel_datapath else "br-phys"
+    if not lab.has_topology:  # the real controller's nodes have only an IPv4 InternalIP
+        node = replace(node, ip6="")
     lab.node_place(node.name).script(
         f"""
         ip addr replace {node.ip}/16 dev {device}
         ip link set {device} up
+        {f"ip -6 addr replace {node.ip6}/64 dev {device} nodad" if node.ip6 else ""}
         ip link set ovn0 address {node.mac} mtu {MTU}
         ip link set ovn0 up
         ip addr replace {node.join4}/16 dev ovn0
@@ -149,8 +153,9 @@ def _address_node(lab: Lab, node: Node) -> None:
 def _routes(node: Node) -> list[str]:
     """To each overlay subnet of the default VPC by ovn0 (kube-ovn pkg/daemon, reconcileRouters)."""
     join = subnet("join")
+    sources = {":" in ip: f"src {ip}" for ip in node.ips}
     return [
-        f"ip route replace {cidr} via {gateway} dev ovn0 {'' if ':' in cidr else f'src {node.ip}'}"
+        f"ip route replace {cidr} via {gateway} dev ovn0 {sources.get(':' in cidr, '')}"
         for each in SUBNETS
         if each.vpc == DEFAULT_VPC and not each.localnet and each is not join
         for cidr in each.cidrs

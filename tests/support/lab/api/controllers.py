@@ -213,14 +213,14 @@ class Controllers:
                 await asyncio.sleep(START_DELAY)
         node = self.store.find(self.nodes, "", sandbox.node)
         addresses = (at(node.object, "status.addresses") or []) if node else []
-        host = next((a["address"] for a in addresses if a["type"] == "InternalIP"), "")
+        hosts = [a["address"] for a in addresses if a["type"] == "InternalIP"] or [""]
 
         def run(pod: Object) -> None:
             notes = pod["metadata"].setdefault("annotations", {})
             notes.update(given)
             own = notes.get("ovn.kubernetes.io/ip_address", "").split(",")
-            ips = [ip for ip in own if ip] if not sandbox.host_network else [host]
-            running(pod, host, ips)
+            ips = [ip for ip in own if ip] if not sandbox.host_network else hosts
+            running(pod, hosts, ips)
 
         with contextlib.suppress(ApiError):
             self.store.update(self.pods, entry.namespace, entry.name, run)
@@ -230,13 +230,13 @@ class Controllers:
         return base + "".join(secrets.choice("bcdfghjklmnpqrstvwxz2456789") for _ in range(5))
 
 
-def running(pod: Object, host_ip: str, ips: list[str]) -> None:
+def running(pod: Object, host_ips: list[str], ips: list[str]) -> None:
     """Give a pod the status of one that runs and is ready."""
     stamp = now()
     pod["status"] = {
         "phase": "Running",
-        "hostIP": host_ip,
-        "hostIPs": [{"ip": host_ip}],
+        "hostIP": host_ips[0],
+        "hostIPs": [{"ip": ip} for ip in host_ips],
         **({"podIP": ips[0], "podIPs": [{"ip": ip} for ip in ips]} if ips else {}),
         "startTime": stamp,
         "qosClass": "Burstable",

@@ -7,7 +7,6 @@
 - Ten AdminNetworkPolicies allow and deny traffic between such groups.
 
 OVN 23.03 has no ACL tiers. So there is no Pass rule and no baseline policy, and priorities alone give the right order.
-The lab's images have the tag of Kube-OVN 1.12, which has no AdminNetworkPolicies. Their ACLs still apply.
 """
 
 from __future__ import annotations

@@ -116,7 +116,7 @@ def node_objects(node: Node, pattern: Object, daemon_pods: Sequence[Object]) -> 
         daemon_set = daemon_pod["metadata"]["ownerReferences"][0]["name"]
         pod = _renamed(daemon_pod, f"{daemon_set}-{node.name.removeprefix('node-')}")
         pod["spec"]["nodeName"] = node.name
-        running(pod, node.ip, [node.ip])
+        running(pod, [node.ip], [node.ip])
         yield _managed(pod)
 
 
@@ -231,7 +231,7 @@ def _pod(pod: Pod, replica_set: Object) -> Object:
             "tolerations": _TOLERATIONS,
         },
     )
-    running(item, pod.node.ip, list(pod.ips))
+    running(item, [pod.node.ip], list(pod.ips))
     status = item["status"]["containerStatuses"][0]
     status |= {"imageID": f"{status['image']}@sha256:{digest(status['image'])}", "volumeMounts": mounts}
     return item

@@ -14,7 +14,6 @@ from tests.support.lab.big.policy_rows import Acl, admin_policy_rows, network_po
 from tests.support.lab.big.rules import AdminPolicy, NetworkPolicy
 from tests.support.lab.big.shape import POD_PORT, SERVICE_PORT, Pod, Policy, Shape, ip_version, stable_uuid
 from tests.support.lab.topology import DEFAULT_VPC, NODES, Node, Subnet, dotted
-from tests.support.lab.transaction import kube_ovn
 
 _PORT = "Logical_Switch_Port"
 
@@ -33,7 +32,7 @@ def reference(table: str, key: str) -> list[str]:
 
 
 def _ids(**ids: str) -> list[Any]:
-    return ovsdb_map(kube_ovn(**ids))
+    return ovsdb_map({**ids, "vendor": "kube-ovn"})
 
 
 @dataclass

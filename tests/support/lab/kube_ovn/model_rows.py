@@ -1,7 +1,5 @@
 """``python -m tests.support.lab.kube_ovn.model_rows``: record the real controller's rows for the objects of the
-lab's model.
-
-``tests/lab/test_model_rows.py`` compares the model's own rows with the recording.
+default lab, which loads them (``tests/support/lab/recorded.py``).
 """
 
 from __future__ import annotations
@@ -13,13 +11,14 @@ from copy import deepcopy
 from tests.support.lab.api.store import Object, at
 from tests.support.lab.kube_ovn.lab import QUIET_AFTER_RETRY, ControllerLab
 from tests.support.lab.kube_ovn.ovn import EmptyOvn
-from tests.support.lab.northbound import CENTRAL_OPTIONS
 from tests.support.lab.objects import cluster, custom, services, workload_pods
 from tests.support.lab.objects.made import Made
 from tests.support.lab.places import until
-from tests.support.recordings import FOLDER, FlatRow, flat_rows, object_key, write_records
+from tests.support.lab.recorded import EXTERNAL_SWITCH_FLAG, RECORDING
+from tests.support.recordings import FlatRow, flat_rows, object_key, write_records
 
-RECORDING = FOLDER / "model-rows.json.xz"
+# Set by ovn-central's start script (dist/images/start-db.sh), not by the controller.
+_CENTRAL_OPTIONS = {"northd_probe_interval": "5000", "use_logical_dp_groups": "true"}
 _KINDS = [
     "Namespace",
     "ProviderNetwork",
@@ -47,17 +46,17 @@ _ALLOCATION = re.compile(r"\.kubernetes\.io/(allocated|routed)$")
 def main() -> None:
     manifests = model_manifests()
     with ControllerLab(base=None, edit_chart=_for_the_topology, datapath=False) as lab:
-        lab.cluster.nbctl("set", "NB_Global", ".", *(f"options:{k}={v}" for k, v in CENTRAL_OPTIONS.items()))
+        lab.cluster.nbctl("set", "NB_Global", ".", *(f"options:{k}={v}" for k, v in _CENTRAL_OPTIONS.items()))
         lab.create(_with_owner_uids(item, lab) for item in manifests if not lab.objects.get(object_key(item)))
         until(lambda: "ovn-external" in lab.cluster.nbctl("lrp-list", "ovn-cluster"), "the external gateway")
         lab.apply(*(item for item in manifests if item["kind"] == "Vpc"))
         # The controller writes these once a minute.
         until(lambda: lab.cluster.nbctl("find", "ACL", "priority=3000"), "the ACLs of the nodes", 120, 1)
         lab.settle(QUIET_AFTER_RETRY)
-        write_records(RECORDING, [{"manifests": manifests, "rows": comparable_rows(lab.cluster)}])
+        write_records(RECORDING, [{"manifests": manifests, "rows": _portable_rows(lab.cluster)}])
 
 
-def comparable_rows(ovn: EmptyOvn) -> list[FlatRow]:
+def _portable_rows(ovn: EmptyOvn) -> list[FlatRow]:
     """Return the rows without their MAC addresses, and without the columns that OVN 23.03 lacks."""
     rows = ovn.northbound_rows()
     for acl in rows["ACL"].values():
@@ -71,9 +70,7 @@ def _for_the_topology(chart: list[Object]) -> list[Object]:
     """Return the chart without its Services and pingers, with the topology's external subnet and KubeVirt's CRDs."""
     for item in chart:
         if object_key(item) == "Deployment/kube-system/kube-ovn-controller":
-            item["spec"]["template"]["spec"]["containers"][0]["args"].append(
-                "--external-gateway-switch=ovn-external"
-            )
+            item["spec"]["template"]["spec"]["containers"][0]["args"].append(EXTERNAL_SWITCH_FLAG)
     kubevirt = [_as_manifest(item) for item in _model_objects() if at(item, "spec.group") == "kubevirt.io"]
     return kubevirt + [
         item for item in chart if item["kind"] != "Service" and item["metadata"]["name"] != "kube-ovn-pinger"

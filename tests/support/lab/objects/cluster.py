@@ -51,7 +51,7 @@ def _node(made: Made, name: str) -> None:
     }  # fmt: skip
     status = {
         "addresses": [
-            {"type": "InternalIP", "address": each.ip},
+            *({"type": "InternalIP", "address": ip} for ip in each.ips),
             {"type": "Hostname", "address": name},
         ],
         "conditions": [ready],

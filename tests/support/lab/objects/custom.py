@@ -7,6 +7,7 @@ import json
 
 from tests.support.lab.api.kinds import CUSTOM
 from tests.support.lab.objects.made import CREATED, Made, Object, new
+from tests.support.lab.recorded import vpc_status
 from tests.support.lab.topology import (
     DEFAULT_VPC,
     EIP,
@@ -74,14 +75,9 @@ def add(made: Made) -> None:
 
 
 def _vpc(made: Made, name: str) -> None:
-    subnets = [s.name for s in SUBNETS if s.vpc == name and not s.underlay]
+    subnets = [s.name for s in SUBNETS if s.vpc == name]
     default = name == DEFAULT_VPC
-    status = {
-        "default": default, "standby": True, "router": name, "subnets": subnets, "defaultLogicalSwitch": subnets[0],
-        "enableExternal": default, "enableBfd": False,
-        "tcpLoadBalancer": "cluster-tcp-loadbalancer" if default else f"vpc-{name}-tcp-load",
-        "udpLoadBalancer": "cluster-udp-loadbalancer" if default else f"vpc-{name}-udp-load",
-    }  # fmt: skip
+    status = vpc_status(name) | {"subnets": subnets, "enableExternal": default}
     routes = [dict(route) for route in NAT_POLICY_ROUTES]
     spec: Object = {"enableExternal": True, "policyRoutes": routes} if default else {"namespaces": [name]}
     made.add(new(VERSION, "Vpc", name, spec=spec, status=status))

@@ -47,25 +47,21 @@ class Made:
         return [item for item in self.items if item["kind"] == "Pod"]
 
 
-def container(
-    name: str, image: str, *, env: list[Object] | None = None, ports: tuple[int, ...] = ()
-) -> Object:
+def container(name: str, image: str, *, ports: tuple[int, ...] = ()) -> Object:
     made: Object = {"name": name, "image": image, "imagePullPolicy": "IfNotPresent", "resources": {}}
-    if env:
-        made["env"] = env
     if ports:
         made["ports"] = [{"containerPort": port, "protocol": "TCP"} for port in ports]
     return made
 
 
 def pod_of(template: Object, name: str, namespace: str, on: str, ips: tuple[str, ...], **meta: Any) -> Object:
-    """A running pod of a template; host-network pods have the node's address."""
+    """A running pod of a template; host-network pods have the node's addresses."""
     labels = {**template["metadata"].get("labels", {}), **meta.pop("labels", {})}
     annotations = {**template["metadata"].get("annotations", {}), **meta.pop("annotations", {})}
     spec = {**template["spec"], "nodeName": on}
     made = new("v1", "Pod", name, namespace, labels=labels, annotations=annotations, spec=spec, **meta)
-    host = node(on).ip
-    running(made, host, [host] if spec.get("hostNetwork") else list(ips))
+    hosts = list(node(on).ips)
+    running(made, hosts, hosts if spec.get("hostNetwork") else list(ips))
     for each in made["status"]["conditions"]:
         each["lastTransitionTime"] = CREATED
     for each in made["status"]["containerStatuses"]:
