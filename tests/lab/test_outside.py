@@ -28,6 +28,7 @@ from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import NETNS, run, script, until
+from tests.support.lab.row_loader import without_fallback_route
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import inside
 
@@ -176,8 +177,8 @@ def gateway(running_lab: RunningLab) -> Iterator[str]:
         own = lab.netns(f"kube-system/{GATEWAY}")
         script(_commands(own))
         lab.nbctl("lr-route-add", "vpc2", "0.0.0.0/0", pod.annotations["ovn.kubernetes.io/ip_address"])
-        lab.sync()
-        yield own
+        with without_fallback_route(lab):
+            yield own
         lab.nbctl("lr-route-del", "vpc2", "0.0.0.0/0")
         session.source.delete(kube_ovn("iptables-eips"), "", "eip20")
 
@@ -453,8 +454,8 @@ def egress(running_lab: RunningLab) -> Iterator[str]:
         lab.nbctl("lsp-set-addresses", "egress-0.kube-system", f"{' '.join(addresses)} fd00:10:16::99")
         policy = ("ovn-cluster", "32000", "ip6.dst == 2001:db8::/64")
         lab.nbctl("lr-policy-add", *policy, "reroute", "fd00:10:16::99")
-        lab.sync()
-        yield own
+        with without_fallback_route(lab):
+            yield own
         lab.nbctl("lr-policy-del", *policy)
         run("ip", "-n", outside, "addr", "del", f"{OUTSIDE6}/64", "dev", "eth0")
 

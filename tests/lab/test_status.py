@@ -287,6 +287,7 @@ def test_a_change_that_a_paused_northd_leaves(
     broken: RunningLab, mode: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Strict mode cannot read the log, so only a session that stays open can tell that it lasts."""
+    broken.labels.freeze("northd")  # else the VIP of Service ovn-northd is a second change
     for index in range(3):
         broken.cluster.pause_northd(index)
     health_when(broken, lambda h: "northd.paused" in keys(h))
@@ -307,6 +308,7 @@ def test_a_change_that_a_paused_northd_leaves(
         broken.cluster.nbctl("destroy", "Address_Set", "late")
         for index in range(3):
             broken.cluster.pause_northd(index, resume=True)
+        broken.labels.follow()
     assert not first.overdue and (first.differing == {"Address_Set late"} or first.unchecked)
     assert [(fault.key, fault.label) for fault in problems] == [("northd.untranslated", "Address_Set late")]
     health_when(broken, lambda h: not keys(h))

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
 from tests.support.lab import central
-from tests.support.lab.recorded import for_schema
+from tests.support.lab.recorded import for_schema, topology_rows
 from tests.support.recordings import FlatRow, Object
 
 if TYPE_CHECKING:
@@ -27,6 +28,18 @@ def load_rows(lab: Lab, rows: Iterable[FlatRow]) -> None:
         else:
             transaction.add_row(table, name, member)
     central.transact(lab, leader, "nb", transaction.operations)
+
+
+@contextmanager
+def without_fallback_route(lab: Lab) -> Iterator[None]:
+    """Remove the source route of vpc2 while the block runs. Only Kube-OVN's patched OVN prefers a default route."""
+    (route,) = (row for row in topology_rows() if row[1:3] == ["vpc2", "static_routes"])
+    lab.nbctl("--wait=hv", "--policy=src-ip", "lr-route-del", "vpc2", route[3]["ip_prefix"])
+    try:
+        yield
+    finally:
+        load_rows(lab, [route])
+        lab.sync()
 
 
 def _existing_uuids(lab: Lab, leader: int) -> dict[tuple[str, str], list[str]]:
