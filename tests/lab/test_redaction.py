@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.network.difference import Difference
 from tests.lab.command_line import CommandLine
 from tests.support.lab.running import RunningLab
 from tests.support.redaction import PLANTED, all_text, leaks, verdicts
@@ -29,8 +30,16 @@ def plant_words(lab: RunningLab, word: str) -> None:
 
 @pytest.mark.parametrize("cache", ["warm", pytest.param("cold", marks=pytest.mark.slow)])
 def test_no_private_word_stays_and_the_verdicts_do(
-    cache: str, changed_lab: RunningLab, line: CommandLine, cache_home: Path, tmp_path: Path
+    cache: str,
+    changed_lab: RunningLab,
+    line: CommandLine,
+    cache_home: Path,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    monkeypatch.setattr(
+        Difference, "delay", 0.0
+    )  # else the planted ACL is reported only in the later snapshot
     plain = tmp_path / "plain.kosnap"
     redacted = tmp_path / "redacted.kosnap"
     if cache == "warm":

@@ -4,18 +4,22 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 import yaml
 
 from ko_tui.cli.entry import main
+from tests.support.generated_faults.databases import northbound
 from tests.support.lab.api.runtime import Runtime
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import LEADER_SERVICES
+from tests.support.lab.vips import LOAD_BALANCER
 
 pytestmark = pytest.mark.lab
-OVN_CENTRAL = {"Pod": "ovn-central-", "Deployment": "ovn-central", "EndpointSlice": "ovn-"}
+OVN_CENTRAL = {"Pod": "ovn-central-", "Deployment": "ovn-central", "Service": "ovn-", "EndpointSlice": "ovn-"}
 
 
 class Tenant(ApiOnlyLab):
@@ -43,7 +47,9 @@ class Tenant(ApiOnlyLab):
 @pytest.fixture(scope="module")
 def contexts(running_lab: RunningLab) -> Iterator[Path]:
     """A kubeconfig with the contexts ``tenant`` and ``management``."""
-    with Tenant(running_lab) as tenant:
+    vips = " ".join(f"'\"{address}:{port}\"'" for address, port, _ in LEADER_SERVICES.values())
+    with Tenant(running_lab) as tenant, ExitStack() as stack:
+        northbound(f"remove Load_Balancer {LOAD_BALANCER} vips {vips}").apply(running_lab, stack)
         merged: dict[str, list[dict[str, object]]] = {"clusters": [], "users": [], "contexts": []}
         for name, lab in (("tenant", tenant), ("management", running_lab)):
             config = yaml.safe_load(lab.kubeconfig.read_text())
