@@ -16,6 +16,7 @@ from ko_tui.backend.model.flows.owners import NorthboundRows
 from tests.lab.command_line import CommandLine
 from tests.support.drop_traffic import (
     KINDS,
+    NO_ROUTE_BUT_FALLBACK,
     PACKETS,
     PING,
     REPLACED,
@@ -59,6 +60,15 @@ def test_the_rule_and_the_object_are_named(session: Cluster, lab_cluster: Lab, k
     with contextlib.suppress(LabFailed):
         until(counted, "the drops", 10)
     assert counted(), [(d.new, d.reason, d.owner_label, d.node, d.where) for d in found[0].rows if d.new]
+
+
+def test_a_custom_vpc_counts_packets_without_a_route_as_held(session: Cluster, lab_cluster: Lab) -> None:
+    before = read_drop_counters(session)
+    send(lab_cluster, NO_ROUTE_BUT_FALLBACK)
+    lab_cluster.wait_for_counters()
+    drops = read_drop_counters(session, before)
+    assert named(drops, NO_ROUTE_BUT_FALLBACK) >= PACKETS
+    assert all("no route" in row.rule for row in drops.rows if row.where == NO_ROUTE_BUT_FALLBACK.where)
 
 
 def test_packets_that_no_acl_allows(session: Cluster, lab_cluster: Lab) -> None:

@@ -454,8 +454,8 @@ def egress(running_lab: RunningLab) -> Iterator[str]:
         lab.nbctl("lsp-set-addresses", "egress-0.kube-system", f"{' '.join(addresses)} fd00:10:16::99")
         policy = ("ovn-cluster", "32000", "ip6.dst == 2001:db8::/64")
         lab.nbctl("lr-policy-add", *policy, "reroute", "fd00:10:16::99")
-        with without_fallback_route(lab):
-            yield own
+        lab.sync()
+        yield own
         lab.nbctl("lr-policy-del", *policy)
         run("ip", "-n", outside, "addr", "del", f"{OUTSIDE6}/64", "dev", "eth0")
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from ko_tui.backend.commands.drops.counters import DropReport
 from tests.support.lab.cluster import Lab
 from tests.support.lab.release import stage
+from tests.support.lab.row_loader import without_fallback_route
 from tests.support.lab.vips import vip_without_backends
 
 PACKETS = 10
@@ -82,6 +83,10 @@ REPLACED = (
     Kind("rejecting ACL", "default/multi", f"{PING} 10.16.0.13", "reject", "Subnet ovn-default",
          "kube-ovn-control-plane", f"ovn-default {stage('ls_out_acl')}"),
 )  # fmt: skip
+NO_ROUTE_BUT_FALLBACK = Kind(
+    "only the fallback route", "vpc2/tenant-a", f"{PING} 198.51.100.1", "next_hop", "Vpc vpc2", "kube-ovn-worker",
+    "vpc2 lr_in_arp_request",
+)  # fmt: skip
 
 
 @contextlib.contextmanager
@@ -106,7 +111,11 @@ def rules(lab_cluster: Lab) -> Iterator[None]:
 
 
 def send(lab: Lab, kind: Kind) -> None:
-    if kind.pod:
+    if kind.reason == "no_route":  # with the fallback route, see NO_ROUTE_BUT_FALLBACK
+        with without_fallback_route(lab):
+            lab.run_in_pod(kind.pod, "sh", "-c", kind.shell, check=False)
+            lab.wait_for_counters()
+    elif kind.pod:
         lab.run_in_pod(kind.pod, "sh", "-c", kind.shell, check=False)
     else:
         lab.run_outside("sh", "-c", kind.shell)

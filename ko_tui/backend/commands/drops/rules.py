@@ -13,6 +13,7 @@ from contextlib import suppress
 from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.commands.drops import kernel_counters
 from ko_tui.backend.commands.drops.node_counters import (
     LOG_TO_PHY,
@@ -157,7 +158,10 @@ class RuleResolver:
         stage = Stage(int(row["table_id"]), name, match=match, priority=int(row["priority"]))
         outcome = Outcome(Verdict.DROPPED, datapath_name, str(row["pipeline"]), reason=reason, decided=stage)
         text = reason_text(outcome, (), ObjectNames())
-        if name == "lr_in_arp_request":  # ovn-controller keeps the packet, and sends it after a reply
+        if name == "lr_in_arp_request" and datapath_name != DEFAULT_VPC:
+            # Since Kube-OVN 1.15, the last route of a custom VPC leads to the router itself.
+            text = tr("no route, or held for ARP/ND and lost if no reply")
+        elif name == "lr_in_arp_request":  # ovn-controller keeps the packet, and sends it after a reply
             text = tr("held for ARP/ND; lost only if no reply")
         elif reason == "no_route":
             with suppress(KoError):  # this only refines the text
