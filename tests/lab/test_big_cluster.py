@@ -137,7 +137,7 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
         assert policy.peer is not None
         destination = (policy.app.pods[0].key, "tcp", "8080")
         findings = json.loads(ko_tui("status", "--json").stdout)["findings"]
-        # A source route of the model misroutes this pod.
+        # A source route of the lab misroutes this pod.
         assert [(f["key"], f["object"]) for f in findings] == [("unreachable.dns", "default/web-0")]
         for words, exit_code in (
             (("why", "default/client"), 0),

@@ -21,7 +21,7 @@ from tests.support.lab.topology import CONTROL, NAMESPACE, NODES, WORKER, WORKER
 
 pytestmark = pytest.mark.lab
 NAMES = {n.name for n in NODES}
-MISROUTED = ("default/web-0", "unreachable.dns")  # by a source route of the model
+MISROUTED = ("default/web-0", "unreachable.dns")  # by a source route of the lab
 Object = dict[str, Any]
 
 

@@ -70,7 +70,7 @@ def test_status_asks_both_clusters(contexts: Path, capsys: pytest.CaptureFixture
     health = json.loads(capsys.readouterr().out)
     assert [finding["object"] for finding in health["findings"]] == [
         "default/web-0"
-    ]  # misrouted in the model
+    ]  # misrouted in the lab
     assert len(health["members"]["nb"]) == 3 and len(health["chassis"]) == 3 and not health["partial"]
     assert "ovn-central" in [one["name"] for one in health["components"]] and len(health["endpoints"]) == 3
 

@@ -134,7 +134,7 @@ def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture
     base = ["status", "--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
     assert main([*base, "--json"]) == 1
     said = json.loads(capsys.readouterr().out)
-    # A source route of the model misroutes this pod.
+    # A source route of the lab misroutes this pod.
     assert [(f["key"], f["object"]) for f in said["findings"]] == [("unreachable.dns", "default/web-0")]
     assert said["severity"] == "warning" and len(said["members"]["sb"]) == 3 and len(said["chassis"]) == 3
     with running_lab.faults.active("http_status", code=500):
@@ -264,7 +264,7 @@ def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
     live = opened(broken)
     report = diagnose(live, probes=False)
     problems = [check for check in report.checks if check.severity in ("critical", "warning")]
-    # Only diagnose traces the pods, and a source route of the model misroutes one.
+    # Only diagnose traces the pods, and a source route of the lab misroutes one.
     assert [check for check in problems if check.key != "unreachable.dns"] == health.findings
     save_snapshot(live, tmp_path / "broken.kosnap")
     live.close()

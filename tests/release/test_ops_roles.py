@@ -70,7 +70,7 @@ def test_reading(role: str, lab: RunningLab, line: CommandLine, tmp_path: Path) 
         for check in checks
         if check["severity"] not in ("ok", "info", "skipped")
     ]
-    assert wrong == [("unreachable.dns", "default/web-0")]  # a source route of the model misroutes it
+    assert wrong == [("unreachable.dns", "default/web-0")]  # a source route of the lab misroutes it
 
 
 def test_a_capture(lab: RunningLab, line: CommandLine) -> None:

@@ -119,14 +119,16 @@ def policy_rows(policy: NetworkPolicy) -> list[FlatRow]:
     rows = _replaced(
         [row for row in topology_rows() if row[1].startswith("np1.prod") and row[2] != "ports"], names
     )
-    peers = [ip for peer in selected(policy.peer_namespace, policy.peers) for ip in peer.ips]
+    peers = selected(policy.peer_namespace, policy.peers)
+    addresses = [ip for peer in peers for nic in (peer, *peer.nics) for ip in nic.ips]
     for _, name, _, columns in rows:
         if ".allow." in name:
-            columns["addresses"] = [ip for ip in peers if (":" in ip) == ("IPv6" in name)]
+            columns["addresses"] = [ip for ip in addresses if (":" in ip) == ("IPv6" in name)]
     pods = selected(policy.namespace, policy.pods)
     if not any(":" in ip for each in pods for ip in each.ips):
         rows = [row for row in rows if not re.search("IPv6|icmp6", str(row))]
-    return rows + [["Port_Group", group, "ports", each.lsp] for each in pods]
+    ports = [port for each in pods for port in (each.lsp, *map(each.nic_lsp, each.nics))]
+    return rows + [["Port_Group", group, "ports", port] for port in ports]
 
 
 def chart_container(kind: str, name: str) -> Object:
