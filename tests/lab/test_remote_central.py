@@ -68,9 +68,7 @@ def test_status_asks_both_clusters(contexts: Path, capsys: pytest.CaptureFixture
     assert "--central-context" in capsys.readouterr().err
     assert main([*cluster, "status", "--json", "--central-context", "management"]) == 1
     health = json.loads(capsys.readouterr().out)
-    assert [finding["object"] for finding in health["findings"]] == [
-        "default/web-0"
-    ]  # misrouted in the lab
+    assert [finding["object"] for finding in health["findings"]] == ["default/web-0"]  # misrouted in the lab
     assert len(health["members"]["nb"]) == 3 and len(health["chassis"]) == 3 and not health["partial"]
     assert "ovn-central" in [one["name"] for one in health["components"]] and len(health["endpoints"]) == 3
 
