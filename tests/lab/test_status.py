@@ -134,7 +134,7 @@ def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture
     base = ["status", "--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
     assert main([*base, "--json"]) == 1
     said = json.loads(capsys.readouterr().out)
-    # A source route of the model misroutes this pod.
+    # A source route of the lab misroutes this pod.
     assert [(f["key"], f["object"]) for f in said["findings"]] == [("unreachable.dns", "default/web-0")]
     assert said["severity"] == "warning" and len(said["members"]["sb"]) == 3 and len(said["chassis"]) == 3
     with running_lab.faults.active("http_status", code=500):
@@ -264,7 +264,7 @@ def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
     live = opened(broken)
     report = diagnose(live, probes=False)
     problems = [check for check in report.checks if check.severity in ("critical", "warning")]
-    # Only diagnose traces the pods, and a source route of the model misroutes one.
+    # Only diagnose traces the pods, and a source route of the lab misroutes one.
     assert [check for check in problems if check.key != "unreachable.dns"] == health.findings
     save_snapshot(live, tmp_path / "broken.kosnap")
     live.close()
@@ -287,6 +287,7 @@ def test_a_change_that_a_paused_northd_leaves(
     broken: RunningLab, mode: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Strict mode cannot read the log, so only a session that stays open can tell that it lasts."""
+    broken.labels.freeze("northd")  # else the VIP of Service ovn-northd is a second change
     for index in range(3):
         broken.cluster.pause_northd(index)
     health_when(broken, lambda h: "northd.paused" in keys(h))
@@ -308,6 +309,7 @@ def test_a_change_that_a_paused_northd_leaves(
         broken.cluster.nbctl("destroy", "Address_Set", "late")
         for index in range(3):
             broken.cluster.pause_northd(index, resume=True)
+        broken.labels.follow()
     assert not first.overdue and (first.differing == {"Address_Set late"} or first.unchecked)
     assert [(fault.key, fault.label) for fault in problems] == [("northd.untranslated", "Address_Set late")]
     health_when(broken, lambda h: not keys(h))
