@@ -56,7 +56,7 @@ def _flow(datapath: str, number: int) -> dict[str, Any]:
 
 def main() -> None:
     """Seconds of `when` and `changes`, megabytes of memory, and the part of a log that is sent."""
-    from ko_tui.backend.commands.history.connection_history import connection_history
+    from ko_tui.backend.commands.when.connection_history import connection_history
     from ko_tui.backend.model.database_log.changes import changes_since
     from ko_tui.backend.model.database_log.log import DatabaseLog
     from ko_tui.backend.paths.trace.request import parse_words

@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.commands.operations.env_check import env_check
+from ko_tui.backend.commands.ko.env_check import env_check
 from ko_tui.backend.model.finding import Finding, Severity
 from tests.support.lab.scale import ScaleLab, node_name
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.commands.operations.tool_query import RunTool
+from ko_tui.backend.commands.ko.tools.query import RunTool
 from ko_tui.backend.commands.query import Query, Result
 from ko_tui.backend.commands.query_fields import QueryField, query_fields
 from ko_tui.cli.frontend import MessageFrontend

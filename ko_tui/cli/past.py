@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.history.past_state import cluster_at
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.model.database_log.log import read_database_logs
+from ko_tui.backend.model.database_log.past_state import cluster_at
 from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.i18n import tr
-from ko_tui.render.history.log import clock_notes, moment_text
+from ko_tui.render.database_log import clock_notes, moment_text
 
 
 def open_past(cluster: Cluster, at: str, frontend: Frontend) -> Cluster:

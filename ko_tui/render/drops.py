@@ -32,10 +32,10 @@ from ko_tui.render.page import Block, Page, Verbatim
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.drops.acl_samples import AclSample, DecodedSample
     from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
     from ko_tui.backend.commands.drops.details import DropDetails
     from ko_tui.backend.commands.drops.query import Drops
+    from ko_tui.backend.commands.ko.acl_sample import AclSample, DecodedSample
 
 HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("WHERE"), N_("RULE"), N_("OBJECT"), N_("AGE"))
 _NARROW_HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("RULE"))

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ko_tui.backend.commands.inventory.row_state import RowState
+from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.i18n import N_, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, padded, text_lines, warnings

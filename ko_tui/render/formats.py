@@ -9,7 +9,7 @@ from ko_tui.util.escaping import json_text
 def structured_text(value: object, query: Query[Result], *, json_indent: int | None) -> str:
     """Return a result, or an item of a stream, in the format of ``-o``, without the last line end."""
     if query.output_format == "prometheus" and isinstance(value, Result):
-        from ko_tui.render.metrics import metrics_text  # loads prometheus_client
+        from ko_tui.render.status.metrics import metrics_text  # loads prometheus_client
 
         return metrics_text(value.exit_status, value.findings, getattr(value, "unchecked_parts", ()))
     if query.output_format == "yaml":

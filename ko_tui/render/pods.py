@@ -15,7 +15,7 @@ from ko_tui.render.page import Block, Note, Page
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.inventory.pods import EndpointRow, Pods, PodsResult
+    from ko_tui.backend.commands.pods.query import EndpointRow, Pods, PodsResult
 
 MAX_ROWS = 20  # of a longer list, a terminal gets only the rows with a remark
 

@@ -16,11 +16,11 @@ from ko_tui.render.page import Block, Page, Unfolded
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.diagnose.query import Diagnose
-    from ko_tui.backend.commands.inventory.why import Why
-    from ko_tui.backend.commands.operations.env_check import EnvCheck
-    from ko_tui.backend.commands.operations.tuning import Tuning
+    from ko_tui.backend.commands.ko.diagnose.query import Diagnose
+    from ko_tui.backend.commands.ko.env_check import EnvCheck
+    from ko_tui.backend.commands.ko.tuning.query import Tuning
     from ko_tui.backend.commands.report_result import ReportResult
+    from ko_tui.backend.commands.why.query import Why
 
 _ALWAYS_SHOWN = ("subnet.addresses",)
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once

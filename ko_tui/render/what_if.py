@@ -13,7 +13,7 @@ from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.commands.what_if.what_if_query import WhatIf, WhatIfResult
+    from ko_tui.backend.commands.what_if.query import WhatIf, WhatIfResult
     from ko_tui.backend.model.finding import Finding
     from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison
     from ko_tui.backend.paths.reach.port_ranges import PortRange

@@ -11,8 +11,8 @@ from ko_tui.render.lines import Line, text_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.inventory.owners import Owner
-    from ko_tui.backend.commands.inventory.whois import ContainingSubnet, VpcExit, Whois, WhoisResult
+    from ko_tui.backend.commands.whois.owners import Owner
+    from ko_tui.backend.commands.whois.query import ContainingSubnet, VpcExit, Whois, WhoisResult
     from ko_tui.render.page import Page
 
 _NO_OWNER = {

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ko_tui.backend.commands.inventory.whois import WhoisResult
-from ko_tui.backend.commands.inventory.why import Why, WhyResult
-from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
+from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.whois.query import WhoisResult
+from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.model.findings import is_of_problem
-from ko_tui.render.grid import render_reach
 from ko_tui.render.lines import BLANK
 from ko_tui.render.page import Block, Page
+from ko_tui.render.reach.grid import render_reach
 from ko_tui.render.report import render_report, report_lines
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines

@@ -66,7 +66,7 @@ class AppCommands:
 
         def open_earlier(session: Cluster, cancel: Cancel) -> Cluster:
             # The first paint must not wait for the backend.
-            from ko_tui.backend.commands.history.past_state import cluster_at
+            from ko_tui.backend.model.database_log.past_state import cluster_at
 
             return cluster_at(ko.session_holder.present or session, time, cancel=cancel)
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.what_if.what_if_query import WhatIf
+from ko_tui.backend.commands.what_if.query import WhatIf
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line

@@ -8,8 +8,8 @@ from typing import ClassVar
 from rich.cells import cell_len
 
 from ko_tui.i18n import N_, tr
-from ko_tui.render.grid import column_width, name_width
 from ko_tui.render.lines import Line, Piece, cut, padded, plain
+from ko_tui.render.reach.grid import column_width, name_width
 from ko_tui.util.escaping import one_line
 from ko_tui.util.filters import Filter, read_filter
 from ko_tui.widgets.commands import Command, bindings

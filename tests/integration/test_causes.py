@@ -18,13 +18,13 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import SERVICES, Resource
-from ko_tui.backend.commands.history.connection_history import StateChange, connection_history
-from ko_tui.backend.commands.history.replay import Footprint, trace_on_state
+from ko_tui.backend.commands.when.connection_history import StateChange, connection_history
+from ko_tui.backend.commands.when.replay import Footprint, trace_on_state
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.files import log_cache_key
 from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.paths.trace.request import parse_words
-from ko_tui.render.history.log import change_line
+from ko_tui.render.database_log import change_line
 from ko_tui.render.lines import plain
 from tests.support.causes.breaks import BREAKS, SERVICE, WEB
 from tests.support.causes.files import RECORD, SNAPSHOT
@@ -147,7 +147,7 @@ def test_a_target_port_that_the_pods_do_not_declare_is_unknown(logs: tuple[Datab
 def test_a_repair_is_a_state_of_its_own_however_soon_the_next_break_follows(
     logs: tuple[DatabaseLog, DatabaseLog], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.commands.history.connection_history.MERGE_SECONDS", 600.0)
+    monkeypatch.setattr("ko_tui.backend.commands.when.connection_history.MERGE_SECONDS", 600.0)
     (record,) = read_records(RECORD)
     first, second, *_ = (
         period for period, case in zip(record["periods"], BREAKS, strict=True) if case.connection == WEB
@@ -222,7 +222,7 @@ def test_writes_that_leave_the_hit_flows_alone_cause_no_trace(
 ) -> None:
     def states_and_traces() -> tuple[list[tuple[float, str]], int]:
         traced = Mock(wraps=trace_on_state)
-        monkeypatch.setattr("ko_tui.backend.commands.history.connection_history.trace_on_state", traced)
+        monkeypatch.setattr("ko_tui.backend.commands.when.connection_history.trace_on_state", traced)
         states = states_in(logs, SERVICE, start - 60.0, end)
         return [(state.time, state.text) for state in states], traced.call_count
 

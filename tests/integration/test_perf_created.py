@@ -20,18 +20,18 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, SERVICES, ApiUnavailableError, Cancel
-from ko_tui.backend.commands.operations.perf.model import PerfResult
-from ko_tui.backend.commands.operations.perf.plan import plan_perf
-from ko_tui.backend.commands.operations.perf.run import perf_pod, perf_service, run_perf
-from ko_tui.backend.commands.operations.temporary.journal import read_journals
-from ko_tui.backend.commands.operations.temporary.leftovers import find_leftovers, remove_leftovers
-from ko_tui.backend.commands.operations.temporary.manifests import (
+from ko_tui.backend.commands.ko.perf.model import PerfResult
+from ko_tui.backend.commands.ko.perf.plan import plan_perf
+from ko_tui.backend.commands.ko.perf.run import perf_pod, perf_service, run_perf
+from ko_tui.backend.commands.temporary.journal import read_journals
+from ko_tui.backend.commands.temporary.leftovers import find_leftovers, remove_leftovers
+from ko_tui.backend.commands.temporary.manifests import (
     MANAGED_BY_LABEL,
     MANAGER,
     RUN_LABEL,
     UNTIL_ANNOTATION,
 )
-from ko_tui.backend.commands.operations.temporary.run import TemporaryObjects
+from ko_tui.backend.commands.temporary.run import TemporaryObjects
 from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal
 from tests.support.lab.handle import ApiOnlyLab
@@ -167,8 +167,8 @@ def test_nothing_is_made_read_only(own_api: ApiOnlyLab, state: Path) -> None:
 KILLED = """
 import sys, time
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.commands.operations.temporary.run import TemporaryObjects
-from ko_tui.backend.commands.operations.perf.run import perf_pod, perf_service
+from ko_tui.backend.commands.temporary.run import TemporaryObjects
+from ko_tui.backend.commands.ko.perf.run import perf_pod, perf_service
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, SERVICES
 session = open_session(SessionOptions(sys.argv[1], "admin", mode="allow-write"))

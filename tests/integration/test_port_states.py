@@ -10,8 +10,8 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.replica import Replica
-from ko_tui.backend.commands.inventory import pod_survey
-from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
+from ko_tui.backend.commands.pod_states import pod_survey
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.model.finding import Finding
 from ko_tui.cli.entry import main
 from tests.support.changed_model import NO_NODE, changed_model

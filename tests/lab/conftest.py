@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from ko_tui.backend.commands.operations.rollout import Waiter
+from ko_tui.backend.commands.rollout import Waiter
 from tests.lab.command_line import CommandLine
 from tests.support.lab.cluster import Lab
 

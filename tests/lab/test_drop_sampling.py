@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.commands.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
-from ko_tui.backend.commands.operations.temporary.journal import directory
+from ko_tui.backend.commands.temporary.collectors import COLLECTOR_SET, DOMAIN
+from ko_tui.backend.commands.temporary.journal import directory
 from tests.lab.command_line import CommandLine
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until

@@ -11,7 +11,7 @@ from ko_tui.backend.access.guard.check import guard_for
 from ko_tui.backend.access.guard.tables import COMPLETE, DROPPING, FIXED, LIST_NFT_TABLES, find_fixed
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ProgramStartError
-from ko_tui.backend.commands.operations.log_archive import LINUX
+from ko_tui.backend.commands.ko.log.archive import LINUX
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
 

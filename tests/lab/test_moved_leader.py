@@ -16,8 +16,8 @@ from ko_tui.backend.access.cluster.runner import CommandRun, CommandRunner
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
-from ko_tui.backend.commands.operations.backup import backup
-from ko_tui.backend.commands.operations.tools import run_tool
+from ko_tui.backend.commands.ko.database.backup import backup
+from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.backend.model.flows.logical import logical_flows
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line

@@ -15,12 +15,12 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.commands.drops.counters import read_drop_counters
 from ko_tui.backend.commands.drops.query import DropsResult
-from ko_tui.backend.commands.inventory import why
-from ko_tui.backend.commands.inventory.pods import Pods
-from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.pods.query import Pods
+from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.status import collect, schedule
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.why import query as why
 from ko_tui.backend.model import budget, node_limit
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
@@ -34,7 +34,7 @@ from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
-from ko_tui.render.reach import reach_state
+from ko_tui.render.reach.sources import reach_state
 from ko_tui.render.status.health import health_sections
 from tests.support.lab.round_trips import PATIENT
 from tests.support.lab.running import RunningLab

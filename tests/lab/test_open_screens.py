@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.inventory.pod_survey import read_states
+from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.paths.trace.plan import prepare_trace, preview_plan
 from ko_tui.backend.paths.trace.request import parse_line

@@ -11,8 +11,8 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import DEPLOYMENTS, PODS, Cancel
-from ko_tui.backend.commands.operations.restart import COMPONENTS
-from ko_tui.backend.commands.operations.rollout import RolloutStuckError, Waiter
+from ko_tui.backend.commands.ko.reload.restart import COMPONENTS
+from ko_tui.backend.commands.rollout import RolloutStuckError, Waiter
 from ko_tui.cli.entry import main
 from tests.lab.command_line import CommandLine
 from tests.support.lab.api.runtime import Sandbox
@@ -97,7 +97,7 @@ def test_a_pod_that_was_down_before_is_not_waited_for(
         changed_lab.runtime, "start_pod", lambda box: (failing if box.node == WORKER else start)(box)
     )
     monkeypatch.setattr(
-        "ko_tui.backend.commands.operations.restart.COMPONENTS",
+        "ko_tui.backend.commands.ko.reload.restart.COMPONENTS",
         [one for one in COMPONENTS if one[0] == stuck],
     )
     for entry in controllers.store.all(controllers.pods, NAMESPACE)[0]:

@@ -15,9 +15,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, kube_ovn
+from ko_tui.backend.commands.fix.repairs import Repair, find_repairs
 from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.commands.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.commands.what_if.trial import prepare_change, try_change
 from ko_tui.backend.network.writers.manifests import read_manifests
 from ko_tui.backend.paths.reach.reachability import reach

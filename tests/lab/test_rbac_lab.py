@@ -18,15 +18,15 @@ from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, Cancel, ForbiddenError, PodRef, Resource, program_name
-from ko_tui.backend.commands.capture.errors import CaptureFailed
-from ko_tui.backend.commands.capture.tcpdump import CaptureRequest, capture
-from ko_tui.backend.commands.diagnose.checks import diagnose
-from ko_tui.backend.commands.operations.env_check import env_check
-from ko_tui.backend.commands.operations.log_archive import collect_logs as collect_logs
-from ko_tui.backend.commands.operations.tuning import tuning_check
+from ko_tui.backend.commands.ko.diagnose.checks import diagnose
+from ko_tui.backend.commands.ko.env_check import env_check
+from ko_tui.backend.commands.ko.log.archive import collect_logs as collect_logs
+from ko_tui.backend.commands.ko.tuning.query import tuning_check
 from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.packets.capture import CaptureRequest, capture
+from ko_tui.backend.model.packets.errors import CaptureFailed
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import PolicyRefusal

@@ -11,8 +11,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.commands.operations.backup import backup
-from ko_tui.backend.commands.operations.tools import run_tool
+from ko_tui.backend.commands.ko.database.backup import backup
+from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.errors import KoError
 from tests.support.lab.running import RunningLab
 

@@ -15,7 +15,7 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.batch import split_batch
 from ko_tui.backend.access.guard.check import guard_for
 from ko_tui.backend.access.source import ExecOutputLimitError
-from ko_tui.backend.commands.operations.backup import backup
+from ko_tui.backend.commands.ko.database.backup import backup
 from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.errors import PolicyRefusal
 from tests.integration.source_lab import opened

@@ -22,7 +22,7 @@ from ko_tui.backend.access.kube import api_client
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.access.source import LEASES, PodRef
-from ko_tui.backend.commands.diagnose.checks import diagnose
+from ko_tui.backend.commands.ko.diagnose.checks import diagnose
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.backend.commands.status.collect import collect_health

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path
-from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError

@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.commands.inventory.policies import policies_of
+from ko_tui.backend.commands.pods.policies import policies_of
 from ko_tui.backend.model.state.pod_annotations import describe_annotations
 from ko_tui.backend.model.state.switch_ports import interface_of
 from ko_tui.backend.network.services.related_objects import backends_of, services_of

@@ -13,9 +13,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.source import PODS, SERVICES, PodRef
-from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import TraceReport
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.paths.trace import engine, ovn_trace, service
 from ko_tui.ovn.verdict import Verdict
 from tests.support.folders import FIXTURES

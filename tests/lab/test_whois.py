@@ -8,8 +8,8 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.commands.inventory.owners import read_index
-from ko_tui.backend.commands.inventory.whois import whois
+from ko_tui.backend.commands.whois.owners import read_index
+from ko_tui.backend.commands.whois.query import whois
 from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab

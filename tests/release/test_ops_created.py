@@ -20,17 +20,17 @@ from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.diagnose.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
-from ko_tui.backend.commands.operations.perf.failover import UnsafeFailoverError, check_members_healthy
-from ko_tui.backend.commands.operations.perf.plan import plan_perf
-from ko_tui.backend.commands.operations.temporary.journal import (
+from ko_tui.backend.commands.ko.diagnose.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
+from ko_tui.backend.commands.ko.perf.failover import UnsafeFailoverError, check_members_healthy
+from ko_tui.backend.commands.ko.perf.plan import plan_perf
+from ko_tui.backend.commands.temporary.journal import (
     ObjectKey,
     RunJournal,
     discard,
     read_journals,
     save,
 )
-from ko_tui.backend.commands.operations.temporary.manifests import MANAGED_BY_LABEL, MANAGER
+from ko_tui.backend.commands.temporary.manifests import MANAGED_BY_LABEL, MANAGER
 from ko_tui.backend.model.finding import Severity
 from ko_tui.cli.entry import main
 from tests.integration.e2e.terminal import PROGRAM, Terminal, why_unavailable

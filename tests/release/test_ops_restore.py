@@ -18,11 +18,11 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.commands.operations.backup import backup
-from ko_tui.backend.commands.operations.restore.plan import plan_restore
-from ko_tui.backend.commands.operations.temporary.leftovers import find_leftovers
+from ko_tui.backend.commands.ko.database.backup import backup
+from ko_tui.backend.commands.ko.database.restore.plan import plan_restore
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
+from ko_tui.backend.commands.temporary.leftovers import find_leftovers
 from ko_tui.backend.model.state.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.cli.entry import main
 from tests.support.lab.api.store import Entry

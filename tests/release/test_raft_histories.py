@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from ko_tui.backend.commands.operations.restore.member_files import examine, restorable_data
+from ko_tui.backend.commands.ko.database.restore.member_files import examine, restorable_data
 from ko_tui.ovn.ovsdb.file import load
 from ko_tui.ovn.ovsdb.writer import standalone_file
 from tests.support.lab.places import run

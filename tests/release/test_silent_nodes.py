@@ -22,9 +22,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.exec_stream import ExecTiming
 from ko_tui.backend.access.source import Cancel, ExecTimeoutError, PodRef
-from ko_tui.backend.commands.diagnose.checks import diagnose
-from ko_tui.backend.commands.operations import env_check
-from ko_tui.backend.commands.operations import log_archive as logs
+from ko_tui.backend.commands.ko import env_check
+from ko_tui.backend.commands.ko.diagnose.checks import diagnose
+from ko_tui.backend.commands.ko.log import archive as logs
 from ko_tui.backend.commands.snapshot import save
 from ko_tui.backend.commands.status import collect
 from ko_tui.backend.commands.status.schedule import MAX_NODES

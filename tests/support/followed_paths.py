@@ -10,13 +10,13 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.source import PodRef
-from ko_tui.backend.commands.capture.decode import IcmpHeader
 from ko_tui.backend.commands.drops.counters import DropReport
 from ko_tui.backend.commands.follow.evidence import LossEvidence
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
 from ko_tui.backend.commands.follow.loss import find_loss
 from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packets.decode import IcmpHeader
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import ClusterError

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.commands.operations.restore.member_files import DATABASE_FILES
-from ko_tui.backend.commands.operations.restore.steps import Restore
+from ko_tui.backend.commands.ko.database.restore.member_files import DATABASE_FILES
+from ko_tui.backend.commands.ko.database.restore.steps import Restore
 from ko_tui.backend.model.state.restore_journal import STEPS, CentralNode, RestoreJournal, load
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.ovsdb.file import loads

@@ -10,9 +10,9 @@ import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.access.source import RequestCancelledError
-from ko_tui.backend.commands.inventory.pod_survey import read_states
+from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.query import Result, to_json
-from ko_tui.backend.commands.reach.reach_query import ReachResult
+from ko_tui.backend.commands.reach.query import ReachResult
 from ko_tui.backend.commands.status import collect
 from ko_tui.backend.commands.status import rules as status_rules
 from ko_tui.backend.commands.status.overview import read_overview

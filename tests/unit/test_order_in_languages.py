@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from ko_tui.backend.commands.inventory import pods
+from ko_tui.backend.commands.pods import query as pods
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.i18n import LANGUAGES, english, set_language, tr
 from ko_tui.ovn.explain.row_facts import RowFact, summarize

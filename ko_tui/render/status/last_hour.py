@@ -11,8 +11,8 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.i18n import tr
+from ko_tui.render.database_log import change_line, moment_text
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.history.log import change_line, moment_text
 from ko_tui.render.lines import BLANK, Line, Piece, padded
 from ko_tui.render.status.observations import StateSpan
 from ko_tui.render.status.signs import RANKS, fitted, sign

@@ -10,8 +10,8 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.render.database_log import moment_text
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.history.log import moment_text
 from ko_tui.render.lines import Line, Piece, text_lines, warnings
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex

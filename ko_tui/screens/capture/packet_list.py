@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 
-from ko_tui.backend.commands.capture.decode import EndpointPacket
-from ko_tui.backend.commands.capture.merger import PacketMerger
+from ko_tui.backend.commands.ko.tcpdump.merger import PacketMerger
+from ko_tui.backend.model.packets.decode import EndpointPacket
 from ko_tui.i18n import tr
-from ko_tui.render.capture import time_of_day
 from ko_tui.render.folding import folded
+from ko_tui.render.ko.tcpdump import time_of_day
 from ko_tui.render.lines import Line, plain
 from ko_tui.util.regex import regex
 from ko_tui.widgets.text_view import TextView

@@ -11,12 +11,12 @@ from textual.containers import Grid
 from textual.widget import Widget
 from textual.widgets import Input
 
-from ko_tui.backend.commands.capture.tcpdump import CaptureRequest, capture, check_filter
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.packets.capture import CaptureRequest, capture, check_filter
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.packet import split_port
-from ko_tui.render.capture import packet_details, trace_line
+from ko_tui.render.ko.tcpdump import packet_details, trace_line
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.capture.packet_list import PacketList, highlight_packet
 from ko_tui.screens.command_words import read_words
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.inventory import Inventory
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.capture.decode import EndpointPacket
+    from ko_tui.backend.model.packets.decode import EndpointPacket
     from ko_tui.screens.endpoint_matcher import EndpointMatcher
     from ko_tui.screens.tasks import BackgroundTask
 

@@ -11,7 +11,7 @@ from textual.timer import Timer
 
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_calls import ToolCall, prepare_call
-from ko_tui.backend.commands.operations.tools import run_tool
+from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.render.highlight import colour_for

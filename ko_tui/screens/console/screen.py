@@ -11,7 +11,7 @@ from textual.binding import Binding
 from textual.widget import Widget
 
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
-from ko_tui.backend.commands.operations.tools import run_tool
+from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.base import BaseScreen

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.commands.history.effect import change_effect
-from ko_tui.backend.commands.history.queries import Changes, ChangesResult
+from ko_tui.backend.commands.changes.effect import change_effect
+from ko_tui.backend.commands.changes.query import Changes, ChangesResult
 from ko_tui.backend.commands.query import to_json
 from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.render.changes import detail_lines, effect_lines
 from ko_tui.render.columns import Column
-from ko_tui.render.history.changes import detail_lines, effect_lines
-from ko_tui.render.history.log import log_caveats, moment_text
+from ko_tui.render.database_log import log_caveats, moment_text
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.command_words import read_words, split_filter
 from ko_tui.screens.demo_guide import note_results

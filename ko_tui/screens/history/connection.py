@@ -7,18 +7,18 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.commands.history.connection_history import (
+from ko_tui.backend.commands.changes.query import When, WhenResult
+from ko_tui.backend.commands.when.connection_history import (
     StateChange,
 )
-from ko_tui.backend.commands.history.queries import When, WhenResult
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.render.columns import Column
-from ko_tui.render.history.connection import TONES, connection_history_lines, state_change_lines
-from ko_tui.render.history.log import origin_notes
+from ko_tui.render.database_log import origin_notes
 from ko_tui.render.lines import BLANK, plain
 from ko_tui.render.trace.rail import rail_lines
+from ko_tui.render.when import TONES, connection_history_lines, state_change_lines
 from ko_tui.screens.history.timeline import TimeLine
 from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.table import DetailsScreen

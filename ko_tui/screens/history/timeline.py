@@ -6,7 +6,7 @@ from typing import Any
 
 from ko_tui.i18n import N_
 from ko_tui.render.columns import Column
-from ko_tui.render.history.log import moment_text
+from ko_tui.render.database_log import moment_text
 from ko_tui.widgets.line_table import LineTable
 
 

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
-from ko_tui.backend.commands.inventory.map_entry import MapEntry, distinct_problems, is_serious
-from ko_tui.backend.commands.inventory.network_map import MapResult, NetworkMap
+from ko_tui.backend.commands.map.entry import MapEntry, distinct_problems, is_serious
+from ko_tui.backend.commands.map.query import MapResult, NetworkMap
 from ko_tui.backend.commands.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, plain
-from ko_tui.render.network_map import MapRow, entry_key, map_lines, map_rows, wrapped_rows
+from ko_tui.render.map import MapRow, entry_key, map_lines, map_rows, wrapped_rows
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.screen_query import run_query
 from ko_tui.screens.table import filter_command

@@ -9,8 +9,8 @@ from textual.command import Hit, Hits, Provider
 from textual.content import Content
 
 from ko_tui.backend.commands.explain.terms import is_term
-from ko_tui.backend.commands.inventory.owners import Owner
-from ko_tui.backend.commands.inventory.whois import WhoisResult, whois
+from ko_tui.backend.commands.whois.owners import Owner
+from ko_tui.backend.commands.whois.query import WhoisResult, whois
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

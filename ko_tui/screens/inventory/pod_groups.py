@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.commands.inventory.pod_groups import PodGroup, group_pods
+from ko_tui.backend.commands.pods.groups import PodGroup, group_pods
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.endpoint import state_piece

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, NamedTuple
 from rapidfuzz import fuzz, process
 
 from ko_tui.backend.access.source import NODES, PODS, SERVICES, Cancel
-from ko_tui.backend.commands.inventory.owners import canonical
-from ko_tui.backend.commands.inventory.pod_network import pod_network
-from ko_tui.backend.commands.inventory.policies import policies_of
-from ko_tui.backend.commands.inventory.whois import whois
+from ko_tui.backend.commands.pod_states.pod_network import pod_network
+from ko_tui.backend.commands.pods.policies import policies_of
+from ko_tui.backend.commands.whois.owners import canonical
+from ko_tui.backend.commands.whois.query import whois
 from ko_tui.backend.model.names.lookup import allowed_ports, first_port
 from ko_tui.backend.model.names.selection import pod_filter
 from ko_tui.backend.model.names.syntax import parse_resource

@@ -22,7 +22,7 @@ from ko_tui.widgets.bars import age_text
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
+    from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
     from ko_tui.backend.model.finding import Finding
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
@@ -88,7 +88,7 @@ class StateReader:
             self.survey.visible = keys
 
     def _read_in_thread(self, part: str, session: Cluster, cancel: Cancel) -> None:
-        from ko_tui.backend.commands.inventory.pod_survey import PodSurvey  # not before the first paint
+        from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey  # not before the first paint
 
         survey = self.survey = self.survey or PodSurvey()
         survey.visible = self._visible
@@ -144,7 +144,7 @@ class StateReader:
         return now() - self.survey.read_at.get("connections", inf) > OUTDATED_SECONDS
 
     def _show(self) -> None:
-        from ko_tui.backend.commands.inventory.port_states import with_age  # as above
+        from ko_tui.backend.commands.pod_states.port_states import with_age  # as above
 
         self._show_states(with_age(self._states, self._age) if self._age else self._states)
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.commands.inventory.owners import Owner, read_index
+from ko_tui.backend.commands.whois.owners import Owner, read_index
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.i18n import N_, plural, tr

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from textual.widget import Widget
 
 from ko_tui.backend.commands.query import to_json
-from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
+from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
 from ko_tui.backend.paths.reach.grid import (
     GROUPINGS,
     GridColumn,
@@ -20,7 +20,8 @@ from ko_tui.backend.paths.reach.grid import (
     group_names,
 )
 from ko_tui.i18n import N_, tr
-from ko_tui.render.grid import (
+from ko_tui.render.lines import Line, plain, text_lines
+from ko_tui.render.reach.grid import (
     HEADINGS,
     cell_line,
     cell_reason_lines,
@@ -28,7 +29,6 @@ from ko_tui.render.grid import (
     grid_csv,
     grid_lines,
 )
-from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import GivenWords, read_words
 from ko_tui.screens.jumps import open_trace

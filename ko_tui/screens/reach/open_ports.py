@@ -9,11 +9,11 @@ from msgspec.structs import replace
 from textual.widget import Widget
 
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.paths.reach.openings import Opening, OpenPorts
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
-from ko_tui.render.open_ports import (
+from ko_tui.render.reach.open_ports import (
     open_ports_scope,
     open_ports_title,
     opening_ports,

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec.structs import replace
 from textual.widget import Widget
 
-from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column, node_column
-from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary
+from ko_tui.render.reach.sources import reach_groups, reach_reason, reach_state, reach_summary
 from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.jumps import open_trace

@@ -24,7 +24,7 @@ from ko_tui.screens.trace.verdict import VerdictScreen
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.what_if.repairs import FixResult
+    from ko_tui.backend.commands.fix.repairs import FixResult
     from ko_tui.backend.paths.trace.model import TraceResult
 
 
@@ -60,7 +60,7 @@ class PacketCommands:
         request = self._screen.result.plan.request
 
         def find_repairs(session: Cluster, cancel: Cancel) -> FixResult:
-            from ko_tui.backend.commands.what_if.fix_query import Fix  # large, and most traces do not need it
+            from ko_tui.backend.commands.fix.query import Fix  # large, and most traces do not need it
 
             return Fix((), request=request).run(session, cancel)
 
@@ -73,7 +73,7 @@ class PacketCommands:
         )
 
     def _show_repairs(self, result: FixResult) -> None:
-        from ko_tui.render.repairs import repair_lines  # as above
+        from ko_tui.render.fix.repairs import repair_lines  # as above
 
         screen = self._screen
         assert screen.session is not None

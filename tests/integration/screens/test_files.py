@@ -10,8 +10,8 @@ import yaml
 
 from ko_tui.app import KoTuiApp, run
 from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.commands.fix.repairs import FixResult, Repair
 from ko_tui.backend.commands.what_if.edits import edit_spec
-from ko_tui.backend.commands.what_if.repairs import FixResult, Repair
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.cli.parser import parse_screen_args
 from ko_tui.errors import UsageError
@@ -58,7 +58,7 @@ async def test_s_saves_the_repair_at_the_cursor(
 
     names = ["a", "b" * 90]  # the second heading is folded
     monkeypatch.setattr(
-        "ko_tui.backend.commands.what_if.fix_query.find_repairs",
+        "ko_tui.backend.commands.fix.query.find_repairs",
         lambda _cluster, _copy, request: FixResult(
             request, False, "", "", repairs=[*map(repair, names)], ok=True
         ),

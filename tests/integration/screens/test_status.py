@@ -172,7 +172,7 @@ def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", ask)
     # The Pods screen opens first, and its reads must not count.
     monkeypatch.setattr(
-        "ko_tui.backend.commands.inventory.pod_survey.recent_health",
+        "ko_tui.backend.commands.pod_states.pod_survey.recent_health",
         lambda session, _: session.cache.get("pods", lambda: collect_health(session)),
     )
 

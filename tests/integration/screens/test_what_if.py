@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.commands.what_if.repairs import FixResult
+from ko_tui.backend.commands.fix.repairs import FixResult
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.backend.paths.trace.request import TraceRequest
 from tests.integration.screens.conftest import Running
@@ -25,10 +25,8 @@ async def test_the_effects_of_a_file_open_as_text(
         assert delete
         tried.extend(map(str, manifests))
 
-    monkeypatch.setattr("ko_tui.backend.commands.what_if.what_if_query.prepare_change", applying)
-    monkeypatch.setattr(
-        "ko_tui.backend.commands.what_if.what_if_query.try_change", lambda *_: NetworkComparison()
-    )
+    monkeypatch.setattr("ko_tui.backend.commands.what_if.query.prepare_change", applying)
+    monkeypatch.setattr("ko_tui.backend.commands.what_if.query.try_change", lambda *_: NetworkComparison())
     file = tmp_path / "policy.yaml"
     file.write_text("{kind: NetworkPolicy, metadata: {name: web}}")
     async with running((80, 24), open_session=open_model) as driven:
@@ -46,7 +44,7 @@ async def test_a_trace_opens_its_repairs(running: Running, monkeypatch: pytest.M
     def find_repairs(_cluster: object, _copy: object, request: TraceRequest) -> object:
         return FixResult(request, False, "", f"asked for {request.destination}", ok=False)
 
-    monkeypatch.setattr("ko_tui.backend.commands.what_if.fix_query.find_repairs", find_repairs)
+    monkeypatch.setattr("ko_tui.backend.commands.fix.query.find_repairs", find_repairs)
     async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")
         await driven.press("full_stop")

@@ -15,11 +15,11 @@ from random import Random
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.history.connection_history import connection_history
-from ko_tui.backend.commands.history.past_state import cluster_with_databases
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.writers import WRITERS
+from ko_tui.backend.commands.when.connection_history import connection_history
 from ko_tui.backend.model.database_log.log import DatabaseLog
+from ko_tui.backend.model.database_log.past_state import cluster_with_databases
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_words

@@ -30,9 +30,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.fix.repairs import Repair, find_repairs
 from ko_tui.backend.commands.what_if.database_copy import copy_database
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.commands.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.commands.what_if.trial import prepare_change
 from ko_tui.backend.network.writers.manifests import ObjectManifest, read_manifests
 from ko_tui.backend.paths.reach.network_state import LOST

@@ -19,14 +19,14 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.copied_source import CopiedSource
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.commands.history.connection_history import connection_history
-from ko_tui.backend.commands.history.effect import change_effect
+from ko_tui.backend.commands.changes.effect import change_effect
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.when.connection_history import connection_history
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_log
 from ko_tui.backend.paths.trace.request import parse_words
-from ko_tui.render.history.connection import connection_history_lines
 from ko_tui.render.lines import plain
+from ko_tui.render.when import connection_history_lines
 from ko_tui.util.escaping import utc_time
 from tests.lab.differential.history import one_history
 from tests.support.history import history, rewritten

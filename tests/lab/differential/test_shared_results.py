@@ -14,7 +14,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import has_own_port
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.commands.inventory.policy_check import PolicyCheck
+from ko_tui.backend.commands.pod_states.policy_check import PolicyCheck
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.reach.grid import grid_targets, reach_grid

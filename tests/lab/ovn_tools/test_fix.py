@@ -11,10 +11,10 @@ import pytest
 import yaml
 
 from ko_tui.backend.access.kube.decoding import read_object
+from ko_tui.backend.commands.fix.repairs import find_repairs
 from ko_tui.backend.commands.what_if import trial
 from ko_tui.backend.commands.what_if.edits import Edit
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.commands.what_if.repairs import find_repairs
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from tests.support.saved import MODEL_COMMAND, ON_MODEL
@@ -270,9 +270,9 @@ def test_nat_routes_gateways_and_endpoints(
     fault: Fault, packet: str, added: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
-        "ko_tui.backend.commands.what_if.repairs.comparable_endpoints", lambda ends: []
+        "ko_tui.backend.commands.fix.repairs.comparable_endpoints", lambda ends: []
     )  # the lab judges side effects
-    monkeypatch.setattr("ko_tui.backend.commands.what_if.repairs.MAX_REPAIRS", 1)
+    monkeypatch.setattr("ko_tui.backend.commands.fix.repairs.MAX_REPAIRS", 1)
     with model_with(fault, tmp_path) as cluster:
         result = find_repairs(cluster, OvnCopy(cluster), parse_line(packet))
     repairs = result.repairs

@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 import yaml
 
+from ko_tui.backend.commands.fix.repairs import Repair, find_repairs
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.commands.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.render.repairs import repair_lines, summary_line
+from ko_tui.render.fix.repairs import repair_lines, summary_line
 from tests.unit.made_faults import Fault, model_with
 
 pytestmark = pytest.mark.skipif(

@@ -15,7 +15,7 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.snapshot.archive import Archive, write_archive
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
-from ko_tui.backend.commands.what_if.what_if_query import WhatIf
+from ko_tui.backend.commands.what_if.query import WhatIf
 from ko_tui.cli.entry import main
 from tests.support.lab.places import until
 from tests.support.ovn_programs import needs_ovn

@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.commands.capture.decode import EndpointPacket, decode
-from ko_tui.backend.commands.capture.merger import PacketMerger
-from ko_tui.backend.commands.capture.pcap import CapturedPacket, NotPcap, PcapStream, PcapWriter
-from ko_tui.backend.commands.capture.tcpdump import CaptureRequest, check_filter, tcpdump_argv
+from ko_tui.backend.commands.ko.tcpdump.merger import PacketMerger
+from ko_tui.backend.model.packets.capture import CaptureRequest, check_filter, tcpdump_argv
+from ko_tui.backend.model.packets.decode import EndpointPacket, decode
+from ko_tui.backend.model.packets.pcap import CapturedPacket, NotPcap, PcapStream, PcapWriter
 from ko_tui.errors import UsageError
 
 ETH = bytes.fromhex("000000000002000000000001")

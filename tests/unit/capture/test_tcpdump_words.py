@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.commands.capture.tcpdump_options import translate_options
+from ko_tui.backend.commands.ko.tcpdump.options import translate_options
 from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal, UsageError
 

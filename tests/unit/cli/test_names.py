@@ -11,13 +11,13 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import UnknownNameError
-from ko_tui.backend.commands.history.queries import Changes
-from ko_tui.backend.commands.inventory.pods import Pods
-from ko_tui.backend.commands.inventory.whois import Whois
-from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.changes.query import Changes
+from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.trace.workloads import choose_pod
+from ko_tui.backend.commands.whois.query import Whois
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.names.lookup import find_destination, find_endpoint, find_source
 from ko_tui.backend.model.names.syntax import is_abbreviation
 from ko_tui.backend.paths.trace.request import parse_line

@@ -11,9 +11,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import ComponentNotFoundError, OvsNotReadyError
 from ko_tui.backend.access.progress import tracking
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.inventory.pod_network import pod_network
-from ko_tui.backend.commands.inventory.pod_survey import PodSurvey, read_states
-from ko_tui.backend.commands.inventory.row_state import RowState
+from ko_tui.backend.commands.pod_states.pod_network import pod_network
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey, read_states
+from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.names.lookup import find_endpoint

@@ -14,7 +14,6 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session, read_only_view
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.history.past_state import cluster_at
 from ko_tui.backend.commands.query import (
     Frontend,
     Live,
@@ -28,6 +27,7 @@ from ko_tui.backend.commands.query import (
     option,
     to_json,
 )
+from ko_tui.backend.model.database_log.past_state import cluster_at
 from ko_tui.errors import NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.i18n import Phrase
 from ko_tui.queries import QUERIES

@@ -12,12 +12,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Resource
-from ko_tui.backend.commands.inventory.network_map import NetworkMap
-from ko_tui.backend.commands.inventory.pod_checks import trace_one_pod
-from ko_tui.backend.commands.inventory.pods import Pods
-from ko_tui.backend.commands.inventory.port_states import EndpointChecks, endpoint_findings, port_states
-from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.map.query import NetworkMap
+from ko_tui.backend.commands.pod_states.port_states import EndpointChecks, endpoint_findings, port_states
+from ko_tui.backend.commands.pods.query import Pods
+from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.why.pod_checks import trace_one_pod
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import find_endpoint
@@ -25,10 +25,10 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.render.folding import folded
 from ko_tui.render.lines import Line, plain
-from ko_tui.render.network_map import render_map
+from ko_tui.render.map import render_map
 from ko_tui.render.page import Page
 from ko_tui.render.pods import render_pods
-from ko_tui.render.reach import reach_lines
+from ko_tui.render.reach.sources import reach_lines
 from ko_tui.render.status.health import render_status
 from tests.support.changed_model import changed_model
 from tests.support.texts import english_templates

@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas import heavy_reads
 from ko_tui.backend.access.replicas.heavy_reads import ReadPausedError
 from ko_tui.backend.access.source import ExecInterruptedError, ExecResult, ExecTimeoutError
-from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.flows.logical import flow_counts

@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
 from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.commands.inventory.pod_survey import read_states
+from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.state.controller import controller_flags, controller_release

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import SUBNETS, Listing, NotInSnapshotError, Resource
-from ko_tui.backend.commands.diagnose.checks import diagnose
+from ko_tui.backend.commands.ko.diagnose.checks import diagnose
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.query import Status, status_result

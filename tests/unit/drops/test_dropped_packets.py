@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.drops.acl_samples import decode_acl_sample, listen_to_acls
+from ko_tui.backend.commands.ko.acl_sample import decode_acl_sample, listen_to_acls
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.ovn.explain.objects import owner_label
 from tests.integration.screens.recorded import kube, open_recorded, recording

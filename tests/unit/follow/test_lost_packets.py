@@ -12,8 +12,6 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.access.source import Cancel, PodRef
-from ko_tui.backend.commands.capture.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
-from ko_tui.backend.commands.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
 from ko_tui.backend.commands.follow import kernel_drops, switch
 from ko_tui.backend.commands.follow.arrival import find_doubt
@@ -32,6 +30,8 @@ from ko_tui.backend.commands.follow.stale_mac import compare_macs
 from ko_tui.backend.commands.query import Frontend, to_json
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packets.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
+from ko_tui.backend.model.packets.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.state.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.network.nodes.daemons import SwitchSilent

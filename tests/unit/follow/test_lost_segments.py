@@ -10,8 +10,6 @@ from unittest import mock
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.capture.decode import decode
-from ko_tui.backend.commands.capture.pcap import CapturedPacket
 from ko_tui.backend.commands.follow import capture_round
 from ko_tui.backend.commands.follow.byte_ranges import with_pieces
 from ko_tui.backend.commands.follow.counts import count_packets
@@ -19,6 +17,8 @@ from ko_tui.backend.commands.follow.model import Gap, ObservedPacket, PathCaptur
 from ko_tui.backend.commands.follow.query import follow_result
 from ko_tui.backend.commands.follow.segments import is_full_speed
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.packets.decode import decode
+from ko_tui.backend.model.packets.pcap import CapturedPacket
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain
 from tests.support.followed_paths import CLIENT, SERVER, loss_of, way

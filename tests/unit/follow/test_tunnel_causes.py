@@ -21,7 +21,6 @@ from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.backend.access.source import PodRef
-from ko_tui.backend.commands.capture.pcap import PcapStream
 from ko_tui.backend.commands.drops.counters import DropReport
 from ko_tui.backend.commands.follow import recorder
 from ko_tui.backend.commands.follow.counts import count_packets
@@ -32,6 +31,7 @@ from ko_tui.backend.commands.follow.model import CapturePoint, Gap, ObservedPack
 from ko_tui.backend.commands.follow.nodes import NodeInterfaces, Tap, WatchedNodes
 from ko_tui.backend.commands.follow.tunnel.xfrm import find_policy
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.packets.pcap import PcapStream
 from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import parse_line

@@ -14,8 +14,8 @@ from ko_tui.backend.access.guard.check import check, check_argv, guard_for
 from ko_tui.backend.access.guard.checkers import CHECKERS
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT
 from ko_tui.backend.access.guard.tables import DROPPING, FIXED, find_fixed
-from ko_tui.backend.commands.capture.tcpdump import CaptureRequest
 from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS
+from ko_tui.backend.model.packets.capture import CaptureRequest
 from ko_tui.errors import PolicyRefusal
 from tests.support.folders import FIXTURES
 
@@ -268,9 +268,9 @@ def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
     from ko_tui.backend.access.replicas.leader import role_command
     from ko_tui.backend.access.replicas.replicator import backup_argv
     from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
-    from ko_tui.backend.commands.capture.tcpdump import tcpdump_argv
-    from ko_tui.backend.commands.operations import backup
-    from ko_tui.backend.commands.operations import log_archive as logs
+    from ko_tui.backend.commands.ko.database import backup
+    from ko_tui.backend.commands.ko.log import archive as logs
+    from ko_tui.backend.model.packets.capture import tcpdump_argv
 
     where = ("name=ovn-default",)
     capture = long_command(("nsenter", "--net=/run/netns/a", *tcpdump_argv("eth0", CAPTURE)), 60)

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.commands.history.cause import with_pods_first
+from ko_tui.backend.commands.when.cause import with_pods_first
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.ovn.explain.changes import find_possible_causes
 from ko_tui.ovn.explain.history_rows import no_rules

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.subnets import Vlan
 from ko_tui.backend.access.snapshot.copied_source import CopiedSource
-from ko_tui.backend.commands.history.replay import trace_on_state
+from ko_tui.backend.commands.when.replay import trace_on_state
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.simulate.simulator import Simulator

@@ -11,7 +11,7 @@ import pytest
 from ko_tui.backend.access.kube.decoding import read_object
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import NotFoundError, Resource
-from ko_tui.backend.commands.history.edited_objects import EditedObjects
+from ko_tui.backend.commands.when.edited_objects import EditedObjects
 from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause
 from ko_tui.ovn.explain.pod_selection import PodSelection
 from ko_tui.ovn.object_ref import ObjectRef

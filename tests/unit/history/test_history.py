@@ -17,12 +17,12 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.decoding import read_object
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
-from ko_tui.backend.commands.history.connection_history import connection_history
-from ko_tui.backend.commands.history.past_state import cluster_at
-from ko_tui.backend.commands.history.queries import When
-from ko_tui.backend.commands.inventory.network_map import NetworkMap
+from ko_tui.backend.commands.changes.query import When
+from ko_tui.backend.commands.map.query import NetworkMap
+from ko_tui.backend.commands.when.connection_history import connection_history
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.log import DatabaseLog
+from ko_tui.backend.model.database_log.past_state import cluster_at
 from ko_tui.backend.model.database_log.times import parse_time
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.cli.entry import main

@@ -25,7 +25,7 @@ from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
-from ko_tui.render.history.log import origin_notes
+from ko_tui.render.database_log import origin_notes
 from tests.support.changed_model import changed_model
 from tests.support.history import history, recorded
 from tests.support.saved import open_model

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.commands.operations.restore.member_files import NB_SCHEMA, examine, restorable_data
+from ko_tui.backend.commands.ko.database.restore.member_files import NB_SCHEMA, examine, restorable_data
 from ko_tui.backend.model.database_log.files import LogFile, fetch_log
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.cli.entry import main

@@ -11,14 +11,14 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import ForbiddenError, Resource
-from ko_tui.backend.commands.inventory.map_entry import MapEntry, all_problems
-from ko_tui.backend.commands.inventory.network_map import NetworkMap, network_map
+from ko_tui.backend.commands.map.entry import MapEntry, all_problems
+from ko_tui.backend.commands.map.query import NetworkMap, network_map
 from ko_tui.backend.network.ports.binding import GatewayUnbound
 from ko_tui.backend.network.subnets.vpcs import OneWayPeering, SubnetsOverlap
 from ko_tui.cli.entry import main
 from ko_tui.i18n import set_language
 from ko_tui.render.lines import plain
-from ko_tui.render.network_map import entry_key, map_lines, map_rows
+from ko_tui.render.map import entry_key, map_lines, map_rows
 from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.saved import ON_MODEL
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.history.past_state import cluster_at
-from ko_tui.backend.commands.inventory.pod_survey import PodSurvey, read_states
-from ko_tui.backend.commands.inventory.port_states import (
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey, read_states
+from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
     EndpointTraces,
     port_states,
@@ -16,6 +15,7 @@ from ko_tui.backend.commands.inventory.port_states import (
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.database_log.past_state import cluster_at
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.problem import Subject

@@ -12,8 +12,8 @@ from ko_tui import JSON_SCHEMA
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import ForbiddenError, Resource
-from ko_tui.backend.commands.inventory.owners import read_index
-from ko_tui.backend.commands.inventory.whois import whois
+from ko_tui.backend.commands.whois.owners import read_index
+from ko_tui.backend.commands.whois.query import whois
 from ko_tui.cli.entry import main
 from ko_tui.render.lines import plain
 from ko_tui.render.whois import whois_lines

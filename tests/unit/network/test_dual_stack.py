@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.commands.diagnose.probes import ProbeTargets, _add_node_ports
+from ko_tui.backend.commands.ko.diagnose.probes import ProbeTargets, _add_node_ports
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.network.control_plane.leaders import _ready_addresses, leader_endpoints

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from ko_tui.backend.access.source import ENDPOINT_SLICES, ForbiddenError
-from ko_tui.backend.commands.inventory.pods import Pods
-from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.pods.query import Pods
+from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.network.services.backends import slices_of
 from tests.support.changed_rows import ChangedCluster

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ForbiddenError
-from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model import pods
 from ko_tui.backend.model.budget import MAX_POD_EXECS, MAX_UNREADY, choose_pods

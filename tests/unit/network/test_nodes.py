@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.access.source import Cancel, ExecResult, ExecTimeoutError, ForbiddenError
 from ko_tui.backend.commands.follow.prediction import predict_drop
-from ko_tui.backend.commands.inventory.pod_survey import read_states
+from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import check_all

@@ -6,8 +6,8 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.model import Model

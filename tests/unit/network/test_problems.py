@@ -7,11 +7,11 @@ from collections.abc import Iterable
 import pytest
 
 from ko_tui.backend.access.cluster.question import question
-from ko_tui.backend.commands.inventory.network_map import NetworkMap
-from ko_tui.backend.commands.inventory.pods import Pods
-from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.map.query import NetworkMap
+from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model

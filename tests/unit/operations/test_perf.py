@@ -9,14 +9,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.commands.operations.perf import tools
-from ko_tui.backend.commands.operations.perf.model import PARTS, PerfResult, PerfRow, PerfSection, Recovery
-from ko_tui.backend.commands.operations.perf.query import parse_parts, parse_sizes
-from ko_tui.backend.commands.operations.perf.units import bits_text, latency_text, row_cells
+from ko_tui.backend.commands.ko.perf import tools
+from ko_tui.backend.commands.ko.perf.model import PARTS, PerfResult, PerfRow, PerfSection, Recovery
+from ko_tui.backend.commands.ko.perf.query import parse_parts, parse_sizes
+from ko_tui.backend.commands.ko.perf.units import bits_text, latency_text, row_cells
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
+from ko_tui.render.ko.perf import result_lines
 from ko_tui.render.lines import plain
-from ko_tui.render.perf import result_lines
 from tests.support.folders import FIXTURES
 
 RECORDED = FIXTURES / "perf"

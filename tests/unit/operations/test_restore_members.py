@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.backend.access.guard.check import check_argv
-from ko_tui.backend.commands.operations.restore.member_files import MemberFile, examine, most_recent
+from ko_tui.backend.commands.ko.database.restore.member_files import MemberFile, examine, most_recent
 from ko_tui.cli.entry import main
 from tests.unit.restore_model import member, standalone
 

@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import Cancel, Listing, NotFoundError
-from ko_tui.backend.commands.operations.restart import reload
+from ko_tui.backend.commands.ko.reload.restart import reload
 
 
 class Workloads:
@@ -42,7 +42,7 @@ class Workloads:
 def test_a_pod_that_was_down_is_not_waited_for(
     available: tuple[int, ...], state: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.commands.operations.rollout.POLL_SECONDS", 0.01)
+    monkeypatch.setattr("ko_tui.backend.commands.rollout.POLL_SECONDS", 0.01)
     cluster = cast("Cluster", Workloads(*available))
     steps = reload(cluster, on_text=lambda _: None, cancel=Cancel(), seconds=0.05)
     assert {step.component: step.state for step in steps}["kube-ovn-pinger"] == state

@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.saved_lflows import lflow_list
 from ko_tui.backend.commands.query import to_json
-from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.network.policies.unchecked import UncheckedPolicies
 from ko_tui.backend.paths.reach import all_ports
@@ -23,7 +23,7 @@ from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.rule_use import RuleUse, find_rule_use
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
-from ko_tui.render.open_ports import opening_ports
+from ko_tui.render.reach.open_ports import opening_ports
 from tests.support.changed_model import NO_NODE, changed_model, model_with_early_drop
 from tests.support.saved import open_model, put_in_doubt
 

@@ -8,8 +8,8 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.reach.reach_query import ReachQuery
-from ko_tui.backend.commands.what_if.what_if_query import WhatIf
+from ko_tui.backend.commands.reach.query import ReachQuery
+from ko_tui.backend.commands.what_if.query import WhatIf
 from ko_tui.errors import UsageError
 from tests.support.saved import open_model
 

@@ -11,8 +11,8 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.paths.reach.grid import GridColumn, grid_targets, group_names, reach_grid, summarize_grid
 from ko_tui.cli.entry import main
-from ko_tui.render.grid import cell_piece, grid_csv, grid_lines
 from ko_tui.render.lines import plain
+from ko_tui.render.reach.grid import cell_piece, grid_csv, grid_lines
 from tests.support.saved import ON_MODEL, open_model
 
 

@@ -14,15 +14,15 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
-from ko_tui.backend.commands.inventory import pod_survey
-from ko_tui.backend.commands.inventory.pods import Pods
-from ko_tui.backend.commands.inventory.whois import Whois
-from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.fix.repairs import FixResult
+from ko_tui.backend.commands.pod_states import pod_survey
+from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Query, Result
-from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.snapshot.save import _Saver
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.commands.what_if.repairs import FixResult
+from ko_tui.backend.commands.whois.query import Whois
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model import checks
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Severity
@@ -32,10 +32,10 @@ from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
+from ko_tui.render.fix.repairs import repair_lines
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.grid import cell_piece
 from ko_tui.render.lines import plain
-from ko_tui.render.repairs import repair_lines
+from ko_tui.render.reach.grid import cell_piece
 from tests.support.changed_model import changed_model
 from tests.support.saved import DOUBT, put_in_doubt
 

@@ -7,7 +7,7 @@ import pytest
 from ko_tui.render.cells import CellWriter, share_rows, short_hosts
 from ko_tui.render.columns import Column, lay_out, node_column
 from ko_tui.render.lines import plain
-from ko_tui.render.network_map import MapRow, wrapped_rows
+from ko_tui.render.map import MapRow, wrapped_rows
 
 REASON = "192.168.100.1 is on a physical network and OVN has not learned its MAC address."
 ROW = ("default/underlay", REASON, "kube-ovn-control-plane")

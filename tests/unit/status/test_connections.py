@@ -10,13 +10,13 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import ENDPOINT_SLICES
-from ko_tui.backend.commands.inventory.pod_survey import read_states
-from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.status import connection_cache as traced
 from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import connection_findings, with_problems
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings

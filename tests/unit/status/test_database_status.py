@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from ko_tui.backend.commands.operations import database_query
+from ko_tui.backend.commands.ko.database import query as database_query
 from ko_tui.backend.network.control_plane import central
 from ko_tui.cli.entry import main
 from tests.support.raft_states import recorded_members

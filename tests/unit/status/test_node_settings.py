@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes
-from ko_tui.backend.commands.diagnose import node_settings
-from ko_tui.backend.commands.diagnose.check_groups import run_groups
+from ko_tui.backend.commands.ko.diagnose import node_settings
+from ko_tui.backend.commands.ko.diagnose.check_groups import run_groups
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.node_limit import MAX_NODES
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.commands.diagnose.pinger import parse_pinger_output
+from ko_tui.backend.commands.ko.diagnose.pinger import parse_pinger_output
 from tests.support.folders import ROOT
 
 PRINTED = """\

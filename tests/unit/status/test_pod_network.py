@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.commands.inventory.pod_network import _with_advice_of_error, pod_network
-from ko_tui.backend.commands.inventory.why import explain_network
+from ko_tui.backend.commands.pod_states.pod_network import _with_advice_of_error, pod_network
+from ko_tui.backend.commands.why.query import explain_network
 from ko_tui.backend.model.finding import PASSED
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model

@@ -13,8 +13,8 @@ from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS as POD_RESOURCE
-from ko_tui.backend.commands.inventory.pod_network import pod_network
-from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
+from ko_tui.backend.commands.pod_states.pod_network import pod_network
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.finding import PASSED, Severity
@@ -98,7 +98,7 @@ def test_a_requested_address_is_not_shown_as_assigned(session: Cluster) -> None:
 def test_pods_beyond_the_limit_are_marked_as_not_looked_up(
     session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.commands.inventory.missing_steps.MAX_EXPLAINED", 1)
+    monkeypatch.setattr("ko_tui.backend.commands.pod_states.missing_steps.MAX_EXPLAINED", 1)
     survey = PodSurvey()
     survey.read_ports(session)
     states = survey.states()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import tarfile
 from pathlib import Path
 
-from ko_tui.backend.commands.operations.log_archive import LogArchive
+from ko_tui.backend.commands.ko.log.archive import LogArchive
 from ko_tui.widgets.input_history import InputHistory
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.what_if.what_if_query import WhatIf
+from ko_tui.backend.commands.what_if.query import WhatIf
 from ko_tui.query_parser import ArgumentsError, QueryParser
 
 

@@ -7,17 +7,17 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.commands.fix.query import Fix
+from ko_tui.backend.commands.fix.repairs import FixResult, Repair
+from ko_tui.backend.commands.fix.selections import wide_selections
+from ko_tui.backend.commands.fix.spec_repairs import SPEC_REPAIRS
 from ko_tui.backend.commands.what_if.edits import Edit, edit_spec, merge_patch
-from ko_tui.backend.commands.what_if.fix_query import Fix
-from ko_tui.backend.commands.what_if.repairs import FixResult, Repair
-from ko_tui.backend.commands.what_if.selections import wide_selections
-from ko_tui.backend.commands.what_if.spec_repairs import SPEC_REPAIRS
 from ko_tui.backend.paths.diagnosis.cause import Blocker
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.mcp.shorten import MAX_TEXT, PRIVATE, shorten
+from ko_tui.render.fix.repairs import render_fix
 from ko_tui.render.page import Note, Page
-from ko_tui.render.repairs import render_fix
 from tests.support.changed_model import changed_model
 
 WEB = {"podSelector": {"matchLabels": {"app": "web"}}}

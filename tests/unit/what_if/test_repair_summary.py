@@ -7,13 +7,13 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.commands.fix.repairs import Repair
 from ko_tui.backend.commands.what_if.edits import edit_spec
-from ko_tui.backend.commands.what_if.repairs import Repair
 from ko_tui.backend.model.finding import unread
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
-from ko_tui.render.edit_summary import edit_summary
+from ko_tui.render.fix.edit_summary import edit_summary
+from ko_tui.render.fix.repairs import summary_line
 from ko_tui.render.lines import plain
-from ko_tui.render.repairs import summary_line
 
 ACL = {"action": "drop", "match": "tcp", "priority": 2000}
 SUBNET = KubeObject(Metadata("net"), spec={"private": True, "acls": [ACL]})

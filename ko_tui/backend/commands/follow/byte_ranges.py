@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import permutations
 from typing import NamedTuple
 
-from ko_tui.backend.commands.capture.decode import PacketId
 from ko_tui.backend.commands.follow.model import ObservedPacket
+from ko_tui.backend.model.packets.decode import PacketId
 
 _SEQUENCE_SPACE = 1 << 32
 _IDENTIFICATION_SPACE = 1 << 16

@@ -10,7 +10,6 @@ from math import inf
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.capture.decode import RST
 from ko_tui.backend.commands.follow.arrival import needs_more_packets
 from ko_tui.backend.commands.follow.capture_filter import capture_filter
 from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
@@ -25,6 +24,7 @@ from ko_tui.backend.commands.follow.sampling import SampleRate, choose_sample_ra
 from ko_tui.backend.commands.follow.segments import is_full_speed, is_stalled
 from ko_tui.backend.commands.follow.unchecked import collecting_unchecked
 from ko_tui.backend.model.finding import OnText, quiet
+from ko_tui.backend.model.packets.decode import RST
 from ko_tui.i18n import plural, tr
 
 DEFAULT_SECONDS = 60.0  # to wait for enough packets

@@ -11,8 +11,6 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.capture.errors import NoInterface
-from ko_tui.backend.commands.capture.targets import find_capture_target
 from ko_tui.backend.commands.follow.firewall import PacketHeaders, check_nft_is_missing
 from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.kernel_counters import (
@@ -31,6 +29,8 @@ from ko_tui.backend.commands.follow.kernel_counters import (
 from ko_tui.backend.commands.follow.model import ENOUGH_PER_ENDPOINT, CapturePoint, PathCapture, cause
 from ko_tui.backend.commands.follow.unchecked import collecting_unchecked, failed_read, report_unchecked
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packets.errors import NoInterface
+from ko_tui.backend.model.packets.targets import find_capture_target
 from ko_tui.backend.model.state.chassis import tunnel_address
 from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.errors import KoError

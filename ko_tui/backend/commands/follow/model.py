@@ -9,9 +9,9 @@ from typing import Literal
 from msgspec import Struct, field
 from msgspec.structs import asdict, replace
 
-from ko_tui.backend.commands.capture.decode import DecodedPacket, IcmpHeader, PacketId
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Finding, Severity, unread
+from ko_tui.backend.model.packets.decode import DecodedPacket, IcmpHeader, PacketId
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError

@@ -33,7 +33,7 @@ from ko_tui.backend.commands.follow.prediction import (
 from ko_tui.backend.commands.follow.sampling import SampleRate
 from ko_tui.backend.commands.follow.switch import check_duplicate_port
 from ko_tui.backend.commands.follow.unchecked import collecting_unchecked, relevant_unread
-from ko_tui.backend.commands.operations.temporary.run import require_write_access
+from ko_tui.backend.commands.temporary.run import require_write_access
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.finding import Finding, OnText, quiet
 from ko_tui.backend.model.state.chassis import node_names

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.commands.capture.targets import find_capture_target
 from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
 from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.packets.targets import find_capture_target
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.state.chassis import node_names
 from ko_tui.backend.model.state.services import host_of

@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import islice
 
-from ko_tui.backend.commands.capture.decode import PacketId
 from ko_tui.backend.commands.follow.byte_ranges import Segment, SegmentIndex
 from ko_tui.backend.commands.follow.model import (
     ENOUGH,
@@ -15,6 +14,7 @@ from ko_tui.backend.commands.follow.model import (
     PacketSizes,
     PathCapture,
 )
+from ko_tui.backend.model.packets.decode import PacketId
 from ko_tui.ovn.packet import Protocol
 
 _MIN_HEADER_BYTES = 40  # IPv4 and TCP without options

@@ -9,12 +9,12 @@ from collections.abc import Iterable
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.capture.decode import decode
-from ko_tui.backend.commands.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
-from ko_tui.backend.commands.capture.targets import CaptureTarget
-from ko_tui.backend.commands.capture.tcpdump import CaptureRequest, run_tcpdump, tcpdump_command
 from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture, cause
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packets.capture import CaptureRequest, run_tcpdump, tcpdump_command
+from ko_tui.backend.model.packets.decode import decode
+from ko_tui.backend.model.packets.pcap import LINKTYPE_ETHERNET, CapturedPacket
+from ko_tui.backend.model.packets.targets import CaptureTarget
 from ko_tui.ovn.packet import split_port
 
 

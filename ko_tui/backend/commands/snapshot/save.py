@@ -65,7 +65,7 @@ from ko_tui.backend.access.source import (
     Resource,
     Source,
 )
-from ko_tui.backend.commands.operations.tools import run_tool
+from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.backend.commands.snapshot.recording import RecordingSource, save_run
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope

@@ -7,9 +7,9 @@ from contextlib import contextmanager
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.operations.leftover_notes import note_left, offer_cleanup
-from ko_tui.backend.commands.operations.temporary.run import require_write_access
 from ko_tui.backend.commands.query import Frontend, Write
+from ko_tui.backend.commands.temporary.leftover_notes import note_left, offer_cleanup
+from ko_tui.backend.commands.temporary.run import require_write_access
 from ko_tui.backend.commands.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.pod_copy import PodCopy, ovn_image

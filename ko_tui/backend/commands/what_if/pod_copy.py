@@ -16,10 +16,10 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.access.replicas.member_file import MAX_BYTES
 from ko_tui.backend.access.source import PODS, Cancel, PodRef
-from ko_tui.backend.commands.operations.rollout import Waiter
-from ko_tui.backend.commands.operations.temporary.manifests import CONTAINER, pod_manifest
-from ko_tui.backend.commands.operations.temporary.pods import wait_for_pods
-from ko_tui.backend.commands.operations.temporary.run import TemporaryObjects
+from ko_tui.backend.commands.rollout import Waiter
+from ko_tui.backend.commands.temporary.manifests import CONTAINER, pod_manifest
+from ko_tui.backend.commands.temporary.pods import wait_for_pods
+from ko_tui.backend.commands.temporary.run import TemporaryObjects
 from ko_tui.backend.commands.what_if.database_copy import (
     DATABASES,
     NORTHD_SECONDS,

@@ -21,7 +21,7 @@ from ko_tui.backend.access.source import (
     PodRef,
     Resource,
 )
-from ko_tui.backend.commands.diagnose.installation import check_controller_log
+from ko_tui.backend.commands.ko.diagnose.installation import check_controller_log
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.model.checks import CheckResult, check_all

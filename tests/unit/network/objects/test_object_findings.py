@@ -9,9 +9,9 @@ import pytest
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import Listing, Resource
-from ko_tui.backend.commands.diagnose.checks import diagnose
-from ko_tui.backend.commands.inventory.map_entry import is_serious
-from ko_tui.backend.commands.inventory.network_map import network_map
+from ko_tui.backend.commands.ko.diagnose.checks import diagnose
+from ko_tui.backend.commands.map.entry import is_serious
+from ko_tui.backend.commands.map.query import network_map
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_all

@@ -9,9 +9,9 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.commands.inventory.pod_checks import check_one_pod
-from ko_tui.backend.commands.inventory.why import Why
 from ko_tui.backend.commands.what_if.writers import WRITERS
+from ko_tui.backend.commands.why.pod_checks import check_one_pod
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model import model, releases
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction

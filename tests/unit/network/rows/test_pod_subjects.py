@@ -9,8 +9,8 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
-from ko_tui.backend.commands.inventory.pod_checks import check_one_pod, trace_one_pod
-from ko_tui.backend.commands.inventory.pod_survey import PodSurvey
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
+from ko_tui.backend.commands.why.pod_checks import check_one_pod, trace_one_pod
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.row_checks import pod_subjects

@@ -10,7 +10,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.ips import Vip
-from ko_tui.backend.commands.inventory.whois import whois
+from ko_tui.backend.commands.whois.query import whois
 from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.model import Model

@@ -1,0 +1,224 @@
+"""The checks of ``diagnose``: those of ``status`` and of ``kubectl ko diagnose``, and the node settings.
+
+Source: kube-ovn dist/images/kubectl-ko.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from itertools import starmap
+from typing import Literal
+
+from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, node_runner
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.pods import PINGER
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.source import NODES, PODS, SUBNETS, Cancel, NotFoundError
+from ko_tui.backend.commands.ko.diagnose import installation
+from ko_tui.backend.commands.ko.diagnose.check_groups import CheckGroup, run_groups
+from ko_tui.backend.commands.ko.diagnose.node_settings import NODE_CHECKERS, settings_groups
+from ko_tui.backend.commands.ko.diagnose.pinger import run_pingers, validate_targets
+from ko_tui.backend.commands.ko.node_checks import needs_live_cluster, stopped
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.connection_cache import current_traces
+from ko_tui.backend.commands.status.consequences import with_connections
+from ko_tui.backend.commands.status.rules import passed_checks
+from ko_tui.backend.commands.status.subjects import StatusScope
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet, unread
+from ko_tui.backend.model.state.switch_ports import LIST_INTERFACES
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.nodes.logs import node_messages
+from ko_tui.errors import UsageError
+from ko_tui.i18n import abbreviate, join, tr
+from ko_tui.ovn.ovsdb.rows import Row, parse_table
+
+DiagnoseScope = Literal["all", "node", "subnet", "IPPorts"]
+MAX_EXAMPLES = 3
+
+
+def diagnose(
+    cluster: Cluster,
+    scope: DiagnoseScope = "all",
+    target: str = "",
+    *,
+    probes: bool = True,
+    targets: str = "",
+    on_checks: OnFindings = quiet,
+    cancel: Cancel | None = None,
+) -> Report:
+    """Run all checks in ``scope``. ``target`` is a node, a subnet, or ``tcp-IP-PORT,...`` for IPPorts.
+
+    With ``probes``, the pingers send packets, also to ``targets`` (written as for IPPorts). ``on_checks`` gets the
+    checks as they finish. Raises UsageError if the target does not exist or is malformed.
+    """
+    report = Report(_title(scope, target))
+    silent = UnresponsiveNodes()
+
+    def add(checks: list[Finding]) -> None:
+        report.checks += checks
+        on_checks(checks)
+
+    if scope == "IPPorts":
+        validate_targets(target)
+        run_pingers(cluster, add, silent, targets=target, probes=probes, cancel=cancel)
+        return report
+    nodes = find_nodes(cluster, scope, target)
+    subnet = target if scope == "subnet" else ""
+    if scope == "subnet":
+        add([_subnet_summary(find_subnet(cluster, subnet))])
+    not_saved: list[str] = []
+    # The status comes first: it finds the nodes that do not respond, which are then skipped.
+    for groups in (
+        _cluster_groups(cluster, nodes, subnet, silent, cancel),
+        _node_groups(cluster, nodes, silent, cancel),
+    ):
+        checks, names = run_groups(groups, on_checks, cancel)
+        report.checks += checks
+        not_saved += names
+    if not cluster.live:
+        not_saved += NODE_CHECKERS
+    elif not (cancel and cancel.cancelled):
+        groups = settings_groups(cluster, nodes, report.checks, silent, cancel)
+        report.checks += run_groups(groups, on_checks, cancel)[0]
+    if cancel is not None and cancel.cancelled:
+        add([stopped(tr("stopped before all checks had run"))])
+    elif not cluster.live:
+        add([needs_live_cluster(join(", ", [*not_saved, PINGER]))])
+    else:
+        node = target if scope == "node" else ""
+        run_pingers(cluster, add, silent, node=node, targets=targets, probes=probes, cancel=cancel)
+    return report
+
+
+def _title(scope: DiagnoseScope, target: str) -> str:
+    titles = {"node": tr("Diagnosis of node"), "subnet": tr("Diagnosis of subnet")}
+    title = titles.get(scope, tr("Diagnosis"))
+    return join(" ", (title, target)) if target else title
+
+
+def find_nodes(cluster: Cluster, scope: DiagnoseScope, target: str) -> list[str]:
+    """Return the target if the scope is a node, and otherwise all nodes. Raises UsageError."""
+    names = [node.name for node in cluster.source.list(NODES).items]
+    if scope != "node":
+        return names
+    if target not in names:
+        raise UsageError(
+            tr("Node {target!r} not found.", target=target),
+            tr("The nodes are {names}.", names=", ".join(names[:20])),
+        )
+    return [target]
+
+
+def find_subnet(cluster: Cluster, name: str) -> Subnet:
+    """Return a subnet. Raises UsageError if it does not exist."""
+    try:
+        return Subnet(cluster.source.get(SUBNETS, "", name))
+    except NotFoundError as error:
+        raise UsageError(
+            tr("Subnet {name!r} not found.", name=name), tr("See kubectl get subnets.")
+        ) from error
+
+
+def _subnet_summary(subnet: Subnet) -> Finding:
+    counts = (subnet.status.v4_available_ips, subnet.status.v6_available_ips)
+    free = next((count for count in counts if count is not None), "?")
+    facts = {"name": subnet.name, "cidr": subnet.spec.cidr_block, "vpc": subnet.vpc, "free": free}
+    title = tr("Subnet {name}", **facts)
+    evidence = tr("{cidr} in {vpc}, {free} free", **facts)
+    return Finding(Severity.OK, "subnet.addresses", title, evidence, object=subnet.name, facts=facts)
+
+
+def _cluster_groups(
+    cluster: Cluster, nodes: Sequence[str], subnet: str, silent: UnresponsiveNodes, cancel: Cancel | None
+) -> list[CheckGroup]:
+    def check_status() -> list[Finding]:
+        health = collect_health(cluster, StatusScope(nodes=nodes, subnet=subnet), cancel=cancel)
+        for chassis in health.chassis:
+            if chassis.unreached:
+                silent.add(chassis.node, chassis.problem)
+        is_source = partial(_is_in_scope, frozenset(nodes), subnet)
+        connections = current_traces(cluster, health, is_source=is_source, cancel=cancel).connections
+        health = with_connections(cluster, health, connections)
+        checks = [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
+        if connections.not_checked and not connections.is_error:
+            title = tr("Connections from pods")
+            checks.append(Finding(Severity.SKIPPED, "connection.skipped", title, connections.not_checked))
+        return checks
+
+    return [
+        CheckGroup("status", check_status),
+        CheckGroup(tr("CRDs"), partial(installation.check_crds, cluster)),
+        CheckGroup(tr("service accounts"), partial(installation.check_accounts, cluster)),
+        CheckGroup(tr("services"), partial(installation.check_system_workloads, cluster)),
+        CheckGroup(tr("northbound"), partial(installation.check_default_vpc, cluster)),
+        CheckGroup("kube-ovn-controller", partial(installation.check_controller_log, cluster)),
+    ]
+
+
+def _is_in_scope(nodes: frozenset[str], subnet: str, pod: Endpoint) -> bool:
+    return pod.node in nodes and subnet in ("", pod.switch)
+
+
+def _node_groups(
+    cluster: Cluster, nodes: Sequence[str], silent: UnresponsiveNodes, cancel: Cancel | None
+) -> list[CheckGroup]:
+    def run(node: str) -> list[Finding]:
+        return silent.call(node, partial(check_node, cluster, node, cancel=cancel))
+
+    return [CheckGroup(tr("Node"), partial(run, node), node) for node in nodes]
+
+
+def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
+    """Check the interfaces and the logs of a node. Raises KoError if no command can run there."""
+    listing = node_runner(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
+    interfaces = parse_table(require_success(listing).stdout)
+    return [*_check_interfaces(cluster, node, interfaces), *_most_serious_message(cluster, node)]
+
+
+def _most_serious_message(cluster: Cluster, node: str) -> list[Finding]:
+    messages = read_or(
+        (), node_messages, current_model(cluster), node
+    )  # the logs may not be readable or saved
+    message = next((message for message in messages if message.weight != "info"), None)
+    if message is None:
+        return []
+    title = tr("Most serious log message of the last hour")
+    seen = tr("{lines}x: {line}", lines=message.count, line=message.meaning)
+    return [Finding(Severity.INFO, "log.errors", title, seen, object=node, facts={"lines": message.count})]
+
+
+def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[Finding]:
+    """Check for broken interfaces that deleted pods left behind. Those of existing pods are problems of their NICs."""
+    cut_off = _pods_without_device(cluster, node, interfaces)
+    leftovers = [
+        f"{row['name']}: {row['error']}" for row in interfaces if row["error"] and _pod_of(row) not in cut_off
+    ]
+    if cut_off and not leftovers:
+        return []
+    seen = abbreviate(leftovers, MAX_EXAMPLES, "; ")
+    facts = plain_facts({"interfaces": seen})
+    result = partial(Finding, key="interface.errors", title=tr("Open vSwitch interfaces"), object=node)
+    if not leftovers:
+        return [result(Severity.OK, evidence=tr("no errors"), facts=facts)]
+    advice = tr("Left over from deleted pods; kube-ovn-cni should have removed them.")
+    return [result(Severity.INFO, evidence=seen, next_step=advice, facts=facts)]
+
+
+def _pods_without_device(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[str]:
+    """Return the existing pods of a node whose interfaces all have an error, sorted."""
+    working = {_pod_of(row) for row in interfaces if not row["error"]}
+    broken = {_pod_of(row) for row in interfaces} - working - {""}
+    if not broken:
+        return []
+    pods = cluster.source.list(PODS, field_selector=f"spec.nodeName={node}").items
+    return sorted(broken.intersection(pod.key for pod in pods))
+
+
+def _pod_of(interface: Row) -> str:
+    """Return NAMESPACE/POD of an interface; "" if it does not belong to a pod."""
+    ids = interface["external_ids"] or {}
+    return f"{ids.get('pod_namespace', '')}/{ids['pod_name']}" if ids.get("pod_name") else ""

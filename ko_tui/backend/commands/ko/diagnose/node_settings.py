@@ -1,0 +1,73 @@
+"""The checks of ``env-check`` and ``tuning check`` as a part of ``diagnose``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.ko import env_check
+from ko_tui.backend.commands.ko.diagnose.check_groups import CheckGroup
+from ko_tui.backend.commands.ko.node_checks import NodeChecker
+from ko_tui.backend.commands.ko.tuning import query as tuning
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.i18n import tr
+
+NODE_CHECKERS: dict[str, NodeChecker] = {
+    "env-check": env_check.check_node,
+    "tuning check": tuning.check_settings,
+}
+
+
+def settings_groups(
+    cluster: Cluster,
+    nodes: Sequence[str],
+    earlier: Sequence[Finding],
+    silent: UnresponsiveNodes,
+    cancel: Cancel | None,
+) -> list[CheckGroup]:
+    """Return the groups that check the settings of a few nodes, and one that reports the nodes that are left out.
+
+    A node takes about 15 execs, hence the limit. Nodes with a problem among the ``earlier`` findings come first, and
+    such a problem is not reported again.
+    """
+    if cluster.options.mode == "strict":
+        return [_left_out(tr("not checked in strict mode"), tr("Start ko-tui without --read-only-strict."))]
+    reported = _problems(earlier)
+    suspects = {name for _, name in reported}
+    limit = NodeLimit(cluster)
+    chosen = limit.admit(sorted(nodes, key=lambda node: node not in suspects))
+
+    def run(checker: NodeChecker, node: str) -> list[Finding]:
+        checks = silent.call(node, lambda: checker(cluster, node, cluster.cni(node), cancel))
+        return [check for check in checks if (check.key, node) not in reported]
+
+    groups = [
+        CheckGroup(name, partial(run, checker, node), node)
+        for node in chosen
+        for name, checker in NODE_CHECKERS.items()
+    ]
+    if left := len(limit.left_out):
+        evidence = tr("not checked on {left:,} of {total:,} nodes", left=left, total=len(nodes))
+        advice = tr("To check every node, run ko-tui env-check and ko-tui tuning check.")
+        groups.append(_left_out(evidence, advice, left=left, total=len(nodes)))
+    return groups
+
+
+def _problems(findings: Sequence[Finding]) -> set[tuple[str, str]]:
+    """Return (key, object) for each warning or critical finding. A merged finding has several objects."""
+    return {
+        (finding.key, name)
+        for finding in findings
+        if finding.severity in (Severity.CRITICAL, Severity.WARNING)
+        for name in (finding.object, *finding.facts.get("objects", ()))
+    }
+
+
+def _left_out(evidence: str, advice: str, **facts: int) -> CheckGroup:
+    title = tr("Node settings")
+    finding = Finding(Severity.SKIPPED, "settings.left_out", title, evidence, next_step=advice, facts=facts)
+    return CheckGroup(title, lambda: [finding])

@@ -1,0 +1,60 @@
+"""``ko-tui log``: the logs of every node in one archive."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Annotated, ClassVar
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.ko.log.archive import (
+    CollectedLogs,
+    LogPart,
+    collect_logs,
+    group_by_reason,
+)
+from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
+from ko_tui.i18n import tr
+from ko_tui.util.files import check_free, output_path
+
+
+class LogResult(Result, frozen=True):
+    """The archive. ``ok`` is None if it is incomplete or empty."""
+
+    archive: CollectedLogs
+
+
+class Log(Query[LogResult], frozen=True):
+    """Collect the logs and the state of every node into one archive, and list what could not be collected."""
+
+    what: Annotated[LogPart, argument("")]
+    output: Annotated[
+        str, option("file or directory; default: kubectl-ko-log-TIME.tar.gz", "-o", metavar="FILE")
+    ] = ""
+    force: Annotated[bool, option("replace an existing file")] = False
+
+    output_formats: ClassVar = ()
+
+    judges_network: ClassVar = False
+
+    def needs(self) -> Iterator[Need]:
+        yield Live("log")
+        yield Probe(tr("log runs tar and ps on each node"))
+
+    def validate(self, options: SessionOptions) -> None:
+        check_free(self._path(), force=self.force)
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> LogResult:
+        with frontend.interruptible(tr("stopping")):
+            archive = collect_logs(cluster, self.what, self._path(), on_text=frontend.note, cancel=cancel)
+        for problem in group_by_reason(archive.failed):
+            frontend.note(tr("not collected: {problem}", problem=problem))
+        if not archive.files:
+            frontend.note(tr("The log directories are empty on all nodes."))
+        return LogResult(archive, ok=None if archive.failed or not archive.files else True)
+
+    def _path(self) -> Path:
+        return output_path(self.output, f"kubectl-ko-log-{time.strftime('%Y%m%d-%H%M%S')}.tar.gz")

@@ -1,0 +1,198 @@
+"""``ko-tui tuning``: check the performance settings of the nodes, as Kube-OVN's performance guide lists them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from functools import partial
+from typing import Annotated, Any, Literal
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.all_nodes import node_runner
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, lacks_file, require_success
+from ko_tui.backend.access.source import Cancel, PodRef, ProgramStartError
+from ko_tui.backend.commands.ko.node_checks import check_all_nodes
+from ko_tui.backend.commands.ko.tuning.kernel_modules import module_plan, remove_module
+from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Write, argument, option
+from ko_tui.backend.commands.report_result import ReportResult, report_result
+from ko_tui.backend.model.finding import Finding, Report, Severity, quiet, unread
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.state.routes import Link, parse_links
+from ko_tui.backend.model.state.switch_ports import encap_settings
+from ko_tui.backend.model.state.tunnel_devices import mtu_facts
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.nodes.tunnels import SmallMtu
+from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, join, tr
+from ko_tui.util.regex import regex
+
+GOVERNOR_FILE = "/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"
+_GET_SETTINGS = ("ovs-vsctl", "--timeout=10", "get", "Open_vSwitch", ".", "other_config", "external_ids")
+_OFFLOAD_ADVICE = {
+    "offload.tx-udp_tnl-segmentation": N_("Without it, the CPU has to segment tunnelled packets."),
+    "offload.generic-receive-offload": N_("Without it, every packet is processed individually."),
+}
+_DEVICE_NAME = regex(r"^[A-Za-z0-9_.-]{1,15}$")
+
+TuningAction = Literal[
+    "check",
+    "install-fastpath",
+    "local-install-fastpath",
+    "remove-fastpath",
+    "install-stt",
+    "local-install-stt",
+    "remove-stt",
+]
+
+
+class Tuning(Query[ReportResult], frozen=True):
+    """Check the performance settings of each node. The kernel modules of Kube-OVN 1.10 to 1.12 (install-fastpath
+    and others) are offered only on those releases; commands that need Docker are printed, not run."""
+
+    action: Annotated[TuningAction, argument("")]
+    system: Annotated[str, argument("centos7, centos8; centos for remove")] = ""
+    arguments: Annotated[tuple[str, ...], argument("kernel-devel version")] = ()
+    all: Annotated[bool, option("also list passed checks")] = False
+
+    @property
+    def streams(self) -> bool:
+        """The actions for kernel modules emit lines of text."""
+        return self.action != "check"
+
+    def needs(self) -> Iterator[Need]:
+        if self.action != "check":
+            yield Write(tr("tuning {action} changes files on every node", action=self.action))
+            yield Live(f"tuning {self.action}")
+        yield Probe(tr("tuning check runs ethtool on each node"))
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
+        if self.action == "check":
+            return report_result(tuning_check(cluster, cancel=cancel))
+        commands = module_plan(cluster, self.action, self.system, self.arguments)
+        if self.action.startswith("remove"):
+            return self._remove(cluster, commands, frontend)
+        frontend.emit(tr("Run these on a machine with Docker and the nodes' kernel headers:"))
+        for command in commands:
+            frontend.emit(f"  {command}")
+        raise UsageError(
+            tr("ko-tui does not start privileged containers. No changes were made."),
+            tr("These commands do the same as kubectl ko."),
+        )
+
+    def _remove(self, cluster: Cluster, commands: list[str], frontend: Frontend) -> ReportResult:
+        frontend.confirm("; ".join(commands), target=self.action)
+        problems = remove_module(cluster, self.action, on_text=frontend.emit)
+        for problem in problems:
+            frontend.note(problem)
+        failures = [unread(self.action, problem) for problem in problems]
+        removed = Finding(Severity.OK, "module.removed", tr("The module was removed"))
+        return report_result(Report(self.action, failures or [removed]))
+
+
+def tuning_check(cluster: Cluster, *, cancel: Cancel | None = None) -> Report:
+    """Check the performance settings of every node."""
+    return check_all_nodes(cluster, tr("Performance settings of the nodes"), check_settings, quiet, cancel)
+
+
+def check_settings(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
+    """Return the checks of one node. Raises KoError if its pods do not respond."""
+    run = node_runner(cluster, node, cancel)
+    checks: list[Finding] = []
+
+    def read(pod: PodRef, *argv: str) -> str | None:
+        """Return the output of a command; "" if the node lacks the feature, and None after adding its failure."""
+        try:
+            result = run(pod, argv)
+            is_absent = (
+                argv[0] == "cat" and lacks_file(result)
+            ) or "Operation not supported" in result.stderr
+            return "" if is_absent else require_success(result).stdout
+        except (ProgramStartError, ToolFailedError) as error:
+            checks.append(unread(" ".join(argv[:2]), error.what, about=node))
+            return None
+
+    if (governor := read(cni, "cat", GOVERNOR_FILE)) is not None:
+        checks.append(_cpu_governor(governor.strip(), node))
+    settings = read(cluster.ovs(node), *_GET_SETTINGS)
+    addresses = read(cni, "ip", "addr", "show")
+    if settings is None or addresses is None:
+        return checks
+    encap = encap_settings(settings)
+    links = parse_links(addresses)
+    nic = _tunnel_nic(links, encap.get("ip", ""))
+    if nic and (rings := read(cni, "ethtool", "-g", nic)) is not None:
+        checks.append(_ring_buffers(rings, nic, node))
+    if nic and (features := read(cni, "ethtool", "-k", nic)):
+        checks += _offloads(features, nic, node)
+    checks.append(_mtu(mtu_facts(links, nic, encap.get("type", "geneve")), node))
+    value = settings.partition("\n")[0].strip()
+    title = tr("Open vSwitch settings")
+    checks.append(Finding(Severity.OK, "ovs.other_config", title, value, object=node, facts={"value": value}))
+    return checks
+
+
+def _tunnel_nic(links: Iterable[Link], address: str) -> str:
+    """Return the device that has a node's tunnel address; "" if there is none with a valid name."""
+    name = next((link.name for link in links if address in link.addresses), "")
+    return name if _DEVICE_NAME.match(name) else ""
+
+
+def _cpu_governor(governor: str, node: str) -> Finding:
+    result = partial(Finding, key="cpu.governor", title=tr("CPU frequency governor"), object=node)
+    if not governor:
+        return result(Severity.SKIPPED, evidence=tr("no frequency scaling here (a virtual machine?)"))
+    if governor == "performance":
+        return result(Severity.OK, evidence=governor, facts={"value": governor})
+    advice = tr("Set it to performance: cpupower frequency-set -g performance.")
+    return result(Severity.INFO, evidence=governor, next_step=advice, facts={"value": governor})
+
+
+def _ring_buffers(output: str, nic: str, node: str) -> Finding:
+    """Check the output of ``ethtool -g``, which has the maximums first and then the current settings."""
+    result = partial(Finding, key="nic.ring", title=tr("Ring buffers"), object=node)
+    maximums, _, current = output.partition("Current hardware settings")
+    limits = _ring_sizes(maximums)
+    if not limits:
+        return result(Severity.SKIPPED, evidence=tr("{nic}: not reported", nic=nic), facts={"nic": nic})
+    too_small = [
+        tr("{which} {size} of {limit}", which=direction, size=size, limit=limits[direction])
+        for direction, size in _ring_sizes(current).items()
+        if size < limits.get(direction, 0)
+    ]
+    facts = {"nic": nic, "low": ", ".join(too_small)}
+    if not too_small:
+        return result(Severity.OK, evidence=tr("{nic}: at their maximum", nic=nic), facts=facts)
+    advice = tr("Raise them on busy nodes: ethtool -G {nic} rx N tx N.", nic=nic)
+    return result(Severity.OK, evidence=tr("{nic}: {low}", **facts), next_step=advice, facts=facts)
+
+
+def _ring_sizes(section: str) -> dict[str, int]:
+    return {
+        direction: int(size) for direction, size in re.findall(r"^(RX|TX):\s+(\d+)", section, re.MULTILINE)
+    }
+
+
+def _offloads(output: str, nic: str, node: str) -> Iterator[Finding]:
+    """Check the output of ``ethtool -k``."""
+    states = dict(re.findall(r"^\s*([\w-]+): (on|off)", output, re.MULTILINE))
+    for key, advice in _OFFLOAD_ADVICE.items():
+        name = key.removeprefix("offload.")
+        if state := states.get(name):
+            facts = {"nic": nic, "state": state}
+            check = Finding(Severity.OK, key, name, join(": ", (nic, state)), object=node, facts=facts)
+            yield check if state == "on" else replace(check, next_step=tr(advice))
+
+
+def _mtu(facts: dict[str, Any], node: str) -> Finding:
+    """Check that the tunnel device can carry the largest packets of pods."""
+    result = partial(
+        Finding, key=SmallMtu.key, title=tr("MTU of ovn0"), object=node, facts={"node": node, **facts}
+    )
+    if not (facts["inner"] and facts["outer"]):
+        return result(Severity.SKIPPED, evidence=tr("ovn0 or the tunnel's NIC was not found here"))
+    if facts["inner"] > facts["highest"]:
+        return finding_of(SmallMtu(NodeSubject.named(node), **facts), DEFAULT_NAMESPACE)
+    return result(Severity.OK, evidence=tr("{inner} over {nic} with {outer}", **facts))

@@ -1,0 +1,239 @@
+"""The state of each endpoint's network in a few words, from its checks and its traces. Nothing is read here."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+from functools import cached_property
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, has_own_port
+from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.commands.pod_states.row_state import RowState
+from ko_tui.backend.commands.status.connections import PodConnections
+from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, unverified_states
+from ko_tui.backend.commands.status.model import CONNECTIONS
+from ko_tui.backend.model.budget import has_own_netns
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.doubts import STALE
+from ko_tui.backend.model.finding import RANK, Finding, Severity
+from ko_tui.backend.model.findings import cluster_findings, finding_of, in_brief, is_of_problem, pod_finding
+from ko_tui.backend.model.nodes import OPEN_VSWITCH
+from ko_tui.backend.model.pods import INSIDE_PODS
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.difference import differences_in
+from ko_tui.backend.network.endpoint_problems import EndpointProblems
+from ko_tui.backend.network.gateways.routes import LogicalRouter
+from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.rows import Missing
+from ko_tui.backend.network.ports.subject import Port
+from ko_tui.i18n import english, tr
+
+NetworkStates = dict[str, Finding]
+"""By the key of the endpoint."""
+
+_WITHOUT_FINDING = frozenset({RowState.WELL.key, RowState.NODE_UNQUERIED.key, RowState.INSIDE_SKIPPED.key})
+
+
+class EndpointChecks(Struct, frozen=True, dict=True):
+    """The ``result`` of the checks, and what they cover."""
+
+    result: CheckResult
+    namespace: str = DEFAULT_NAMESPACE  # of Kube-OVN
+    unqueried_nodes: Collection[str] = ()
+    entered_pods: Collection[str] = ()
+    is_saved: bool = False
+    is_past: bool = False  # only OVN's databases are known
+    is_preliminary: bool = False  # only the ports were checked so far
+
+    @cached_property
+    def problems(self) -> EndpointProblems:
+        return EndpointProblems(self.result)
+
+    def findings(self, endpoint: Endpoint) -> list[Finding]:
+        """Return the problems of an endpoint and of what it depends on, causes first; then its rows that differ."""
+        own = self.problems.own(endpoint)
+        shown = [problem for problem in (*own, *self.problems.inherited(endpoint)) if problem.brief]
+        of_exits = [finding_of(problem, self.namespace) for problem in self.problems.of_exits(endpoint)]
+        if not own and not shown:
+            return of_exits
+        shown.sort(key=self.result.causes.__contains__)
+        rows = dict.fromkeys(self._row_findings[item.group, item.label] for item in differences_in(own))
+        return [*(pod_finding(problem, self.namespace) for problem in shown), *rows, *of_exits]
+
+    @cached_property
+    def _row_findings(self) -> Mapping[Hashable, Finding]:
+        groups: dict[Hashable, list[Problem]] = {}
+        for difference in differences_in(self.result.problems):
+            if difference.is_fault and difference.endpoints:
+                groups.setdefault((difference.group, difference.label), []).append(difference)
+        return {key: cluster_findings(group, {}, self.namespace)[0] for key, group in groups.items()}
+
+    @cached_property
+    def failure(self) -> Finding | None:
+        """The state of all endpoints if a crash, or a failed read of an object or a database, may hide a problem."""
+        if self.result.crashes:
+            return self.result.crashes[0]
+        for subject, errors in self.result.unread.items():
+            for error in errors:
+                if not error.node and _hides_problems(subject, error):
+                    return replace(_unread(error.source, error.reason), next_step=error.advice)
+        failed = (item for item in uncompared(self.result) if item.is_error)
+        return next((_unread(item.kind, item.reason) for item in failed), None)
+
+    @cached_property
+    def unread_nodes(self) -> Mapping[str, Finding]:
+        """The state of the endpoints on each node where a command has failed, or was not saved."""
+        states = {}
+        for error in (error for error in self.result.errors if error.node):
+            if self.is_saved and not error.withholds_verdict:
+                if error.source == OPEN_VSWITCH:
+                    states[error.node] = RowState.UNRECORDED.finding()
+            elif error.source != INSIDE_PODS:
+                states[error.node] = RowState.NODE_UNREAD.with_details(error.reason)
+            elif error.is_error:
+                states[error.node] = RowState.INSIDE_UNREAD.with_details(error.reason)
+        return states
+
+
+def _unread(source: str, reason: str) -> Finding:
+    return replace(RowState.UNREAD.with_details(reason, name=tr(source)), facts={"name": english(source)})
+
+
+def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
+    if isinstance(subject, Port | NodeSubject):
+        return error.is_error or error.source != "Pod"  # a role may be limited to some namespaces
+    return error.is_error and (subject is None or isinstance(subject, SubnetGateway | LogicalRouter))
+
+
+class EndpointTraces(Struct, frozen=True, dict=True):
+    """The ``connections`` from pods, or None until they are traced, and the ``policies`` that block those to them.
+
+    ``policies`` has an entry for the port and UID of each endpoint that is done. With ``is_stopped``, no more follow.
+    """
+
+    connections: PodConnections | None = None
+    policies: Mapping[tuple[str, str], Finding | None] = {}
+    is_stale: bool = False
+    is_stopped: bool = False
+
+    def findings(self, endpoint: Endpoint) -> Sequence[Finding]:
+        """Return the connections of an endpoint that fail, and the policy that blocks those to it."""
+        failed = self._failed.get(endpoint.key, ())
+        policy = self.policies.get((endpoint.lsp, endpoint.uid))
+        return [*failed, policy] if policy else failed
+
+    @property
+    def names(self) -> set[str]:
+        """The keys or ports of the endpoints that have findings."""
+        return {*self._failed, *(port for (port, _), note in self.policies.items() if note)}
+
+    def incomplete_state(self, endpoint: Endpoint) -> Finding | None:
+        """Return the state of an endpoint whose traces are missing or undecided."""
+        is_done = (endpoint.lsp, endpoint.uid) in self.policies or not has_own_port(endpoint)
+        if self.connections is None or not is_done:
+            return (RowState.UNTRACED if self.is_stopped else RowState.CHECKING).finding()
+        return self._unverified.get(endpoint.key)
+
+    @cached_property
+    def failure(self) -> Finding | None:
+        """The state of all endpoints if the traces have failed, or may be stale."""
+        if self.connections and self.connections.crashes:
+            return self.connections.crashes[0]
+        if self.connections and self.connections.not_checked:
+            return _unread(CONNECTIONS, self.connections.not_checked)
+        return Finding(Severity.UNKNOWN, STALE, tr("OVN data may be stale")) if self.is_stale else None
+
+    @cached_property
+    def _failed(self) -> Mapping[str, Sequence[Finding]]:
+        states: dict[str, list[Finding]] = {}
+        for failure in (self.connections or PodConnections()).failures():
+            earlier = states.setdefault(failure.pod, [])
+            is_explained = bool(earlier) and earlier[0].key == POD_KEYS["gateway"]
+            if not is_explained and (state := pod_state(failure)) is not None:
+                earlier.append(state)
+        return states
+
+    @cached_property
+    def _unverified(self) -> Mapping[str, Finding]:
+        return unverified_states(self.connections or PodConnections())
+
+
+def port_states(
+    endpoints: Iterable[Endpoint], checks: EndpointChecks, traces: EndpointTraces
+) -> NetworkStates:
+    """Return the state of each endpoint that has a network, or should have one, unless it is not known yet."""
+    states = {}
+    marked = checks.problems.names | traces.names  # most pods need no lookup
+    for endpoint in endpoints:
+        key = endpoint.key
+        names = key, endpoint.lsp, endpoint.node, endpoint.switch, endpoint.vpc
+        if has_own_netns(endpoint) and marked.isdisjoint(names):
+            if not checks.is_preliminary:
+                states[key] = _state_without_problem(endpoint, checks, traces)
+        elif findings := endpoint_findings(endpoint, checks, traces):
+            states[key] = in_brief(_worst(findings))
+    return states
+
+
+def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> list[Finding]:
+    """Return the problems of an endpoint, causes first. Without any, the last finding shows how far it was checked."""
+    if endpoint.kind == "address" or endpoint.phase in ENDED_PHASES:
+        return []
+    findings = checks.findings(endpoint)
+    if endpoint.kind == "service":
+        return findings
+    if reason := _why_no_port(endpoint, findings, is_past=checks.is_past):
+        return [reason]
+    findings += traces.findings(endpoint)
+    if all(map(is_policy_note, findings)) and not checks.is_preliminary:
+        findings.append(_state_without_problem(endpoint, checks, traces))
+    return findings
+
+
+def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding], *, is_past: bool) -> Finding | None:
+    if endpoint.phase == "Pending" and not is_past:
+        return RowState.STARTING.finding()
+    has_no_port = not (endpoint.lsp or endpoint.host_network)
+    if has_no_port and endpoint.ips:
+        return RowState.OTHER_CNI.finding()
+    missing = findings[0] if findings and findings[0].key == Missing.key else None
+    return RowState.PORT_ABSENT.finding() if is_past and (missing or has_no_port) else missing
+
+
+def _state_without_problem(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> Finding:
+    if unknown := checks.failure or traces.failure or checks.unread_nodes.get(endpoint.node):
+        return unknown
+    if checks.is_past:
+        return RowState.UNRECORDED.finding()
+    if incomplete := traces.incomplete_state(endpoint):
+        return incomplete
+    if endpoint.node in checks.unqueried_nodes:
+        return RowState.NODE_UNQUERIED.finding()
+    is_skipped = (
+        not checks.is_saved and has_own_netns(endpoint) and endpoint.pod_key not in checks.entered_pods
+    )
+    return (RowState.INSIDE_SKIPPED if is_skipped else RowState.WELL).finding()
+
+
+def _worst(findings: Sequence[Finding]) -> Finding:
+    """Return the most serious finding. The cause of a failed connection takes its place."""
+    worst = min(findings, key=lambda finding: RANK[finding.severity])
+    if worst.key.startswith("connection.") and is_of_problem(findings[0]):
+        return replace(findings[0], severity=worst.severity)
+    return worst
+
+
+def is_policy_note(state: Finding) -> bool:
+    """Return whether a state only shows what a policy is meant to block."""
+    return state.severity is Severity.INFO and state.key.startswith("connection.")
+
+
+def with_age(states: Mapping[str, Finding], age: str) -> NetworkStates:
+    """Return the states with their ``age`` in place of "no known problem", which may no longer be true."""
+    old = RowState.OLD.with_details(age=age)
+    return {key: old if state.key in _WITHOUT_FINDING else state for key, state in states.items()}

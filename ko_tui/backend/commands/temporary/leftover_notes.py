@@ -1,0 +1,40 @@
+"""Messages about leftovers, for commands that create objects in the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.temporary.leftovers import find_leftovers, remove_leftovers
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+
+
+def note_left(leftovers: Iterable[str], frontend: Frontend) -> None:
+    """Show what a command could not remove from the cluster."""
+    for left in leftovers:
+        frontend.note(tr("left in the cluster: {left}; ko-tui --allow-write cleanup removes it", left=left))
+
+
+def offer_cleanup(cluster: Cluster, frontend: Frontend) -> None:
+    """Show what killed runs have left in this cluster. With --allow-write and a terminal, offer to remove it."""
+    if not cluster.live:
+        return
+    try:
+        leftovers = [leftover for leftover in find_leftovers(cluster) if not leftover.busy]
+    except KoError:
+        return  # the command itself reports what is wrong with the cluster
+    if not leftovers:
+        return
+    for leftover in leftovers:
+        frontend.note(tr("left by a run that was killed: {leftover}", leftover=leftover))
+    if cluster.options.mode != "allow-write":
+        frontend.note(tr("read-only mode: to remove it, run ko-tui --allow-write cleanup"))
+        return
+    answer = frontend.ask(tr("Type remove to remove it first, or Enter to leave it: "))
+    if answer is None:
+        frontend.note(tr("to remove it, run ko-tui --allow-write cleanup"))
+    elif answer == "remove":
+        for problem in remove_leftovers(cluster, leftovers, on_text=frontend.note):
+            frontend.note(tr("left in the cluster: {problem}", problem=problem))

@@ -1,0 +1,328 @@
+"""``ko-tui why``: the cause of a problem with a pod, an address or a connection."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Annotated, ClassVar
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.pods import OVS_LABELS
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.ko.diagnose.checks import DiagnoseScope, diagnose
+from ko_tui.backend.commands.pod_states.pod_network import (
+    failure_headline,
+    headline,
+    passed_step,
+    pod_network,
+)
+from ko_tui.backend.commands.pod_states.pod_survey import read_states
+from ko_tui.backend.commands.pod_states.port_states import (
+    EndpointChecks,
+    EndpointTraces,
+    endpoint_findings,
+    is_policy_note,
+)
+from ko_tui.backend.commands.pod_states.row_state import RowState
+from ko_tui.backend.commands.query import Frontend, Query, argument, connection_argument, option
+from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
+from ko_tui.backend.commands.report_result import ReportResult, report_result
+from ko_tui.backend.commands.status.connections import TARGET_NAMES, TARGET_PHRASES, PodConnections, Target
+from ko_tui.backend.commands.status.consequences import POD_KEYS, UNVERIFIED
+from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.trace.reports import AnyTraceReport
+from ko_tui.backend.commands.whois.query import Whois, WhoisResult, whois
+from ko_tui.backend.commands.why.pod_checks import check_one_pod, trace_one_pod
+from ko_tui.backend.commands.why.pod_prefetch import prefetch_for_pod
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.crashes import (
+    CRASHED,
+    Crash,
+    findings_of,
+    run_check,
+    without_repeated_crashes,
+)
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
+from ko_tui.backend.model.findings import add_unread, cluster_findings, finding_of, noting_unread
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import find_subject
+from ko_tui.backend.model.names.pod_lookup import workload_pods
+from ko_tui.backend.model.names.syntax import (
+    describing_command,
+    is_name,
+    join_kinds,
+    kind_of,
+    split_destination,
+)
+from ko_tui.backend.model.pods import INSIDE_PODS
+from ko_tui.backend.network.objects.ignored import check_features
+from ko_tui.backend.network.objects.subject import Outlier
+from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
+from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.services.selected_pods import why_empty
+from ko_tui.backend.network.subjects import service_subjects
+from ko_tui.backend.network.subnets.manifests import check_applied_subnets
+from ko_tui.errors import UsageError
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.packet import is_address
+from ko_tui.util.arguments import OUTPUT
+from ko_tui.util.suggestions import did_you_mean
+
+_SHOWN_AS_STEPS = (RowState.OTHER_CNI.key, UNVERIFIED)
+
+
+WhyResult = ReportResult | AnyTraceReport | ReachResult | WhoisResult
+
+
+class Why(Query[WhyResult], frozen=True):
+    """Find out why a pod has no network, or why a connection fails. For a pod, this checks each step of its network
+    setup, and its paths to the gateway, DNS and the API server. For a Service or NAME:PORT, it shows which pods cannot
+    connect. For a source and a destination, it traces the connection. For an address, its owner is checked.
+    Exit status 0: no problem; 1: a problem; 3: unknown."""
+
+    pod: Annotated[
+        str,
+        argument(
+            "NAMESPACE/POD[@NETWORK], a workload, a Service, a node, subnet NAME or an address", metavar="POD"
+        ),
+    ]
+    words: Annotated[tuple[str, ...], connection_argument("[DESTINATION [PROTOCOL [PORT]]]")] = ()
+    all: Annotated[
+        bool, option("list all passed checks of a node or subnet, and all sources", group=OUTPUT)
+    ] = False
+
+    cluster_options: ClassVar = ("--namespace",)
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhyResult:
+        words = tuple(join_kinds((self.pod, *self.words), 1))
+        if len(words) == 2 and kind_of(words[0]) and is_name(words[1]):
+            return _other_kind(cluster, words[0], words[1], cancel, frontend)
+        if words[1:] and is_name(words[1]):
+            return TraceQuery(words, json=self.json).execute(cluster, cancel, frontend)
+        name, port = split_destination(words[0])
+        if words[1:] or port:
+            return ReachQuery(words).execute(cluster, cancel, frontend)
+        endpoint = _find(
+            cluster, _worst_pod(cluster, name, cancel, frontend) or _owning_pod(cluster, name, cancel) or name
+        )
+        if endpoint.kind == "service":
+            return _explain_service(cluster, endpoint, cancel, frontend)
+        if endpoint.kind == "address":
+            frontend.note(
+                tr("only the owner is shown. To check a connection: ko-tui why POD {name}", name=name)
+            )
+            owners = Whois(name).execute(cluster, cancel, frontend)
+            return replace(owners, ok=None)
+        if endpoint.kind == "node":
+            return _diagnose(cluster, "node", endpoint.name, cancel, frontend)
+        return _explain_pod(cluster, endpoint, cancel, frontend)
+
+
+def _explain_pod(cluster: Cluster, nic: Endpoint, cancel: Cancel, frontend: Frontend) -> ReportResult:
+    with frontend.interruptible(tr("stopping")):
+        result = report_result(explain_network(cluster, nic, cancel))
+    if result.ok and cluster.live and nic.lsp:
+        command = cluster.options.command_line("why", nic.key, "DESTINATION")
+        frontend.note(
+            tr("firewalls and OpenFlow are checked only for a connection: {command}", command=command)
+        )
+    return replace(result, has_steps=True)
+
+
+def _other_kind(cluster: Cluster, alias: str, name: str, cancel: Cancel, frontend: Frontend) -> ReportResult:
+    """Diagnose a subnet. For other kinds that are not endpoints, raise UsageError with the command to use."""
+    if kind_of(alias) == "Subnet":
+        return _diagnose(cluster, "subnet", name, cancel, frontend)
+    raise UsageError(
+        tr("why does not check the kind {kind}.", kind=kind_of(alias)),
+        did_you_mean(cluster.options.command_line(*describing_command(alias, name))),
+    )
+
+
+def _diagnose(
+    cluster: Cluster, scope: DiagnoseScope, name: str, cancel: Cancel, frontend: Frontend
+) -> ReportResult:
+    with frontend.interruptible(tr("stopping")):
+        return report_result(diagnose(cluster, scope, name, probes=False, cancel=cancel))
+
+
+def _explain_service(cluster: Cluster, service: Endpoint, cancel: Cancel, frontend: Frontend) -> ReachResult:
+    """Return the problems of a Service, and which sources can connect to it."""
+    result = ReachQuery((service.key,)).execute(cluster, cancel, frontend)
+    if cluster.is_past:
+        return result
+    is_empty = any(reach.key == NoEndpoints.key for reach in result.sources)
+    findings = findings_of(_service_findings, current_model(cluster), service.title, is_empty)
+    own = [_with_cluster_flags(cluster, finding) for finding in findings]
+    result = replace(result, findings=[*own, *result.findings])
+    worst = Report("", own).worst if own else Severity.OK
+    if worst in (Severity.CRITICAL, Severity.WARNING):
+        return replace(result, ok=False)
+    return replace(result, ok=None) if result.ok and worst is Severity.UNKNOWN else result
+
+
+def _service_findings(model: Model, name: str, is_empty: bool) -> list[Finding]:
+    result = check_subjects(model, service_subjects(name))
+    problems = [problem for problem in result.problems if not isinstance(problem, NoEndpoints)]
+    findings = cluster_findings(problems, result.causes, model.namespace)
+    for error in result.errors:
+        if error.withholds_verdict:
+            add_unread(findings, error)
+    with noting_unread(findings):
+        if is_empty and (service := model.object(Service, name)):
+            findings.insert(0, finding_of(why_empty(model, service), model.namespace))
+    return findings
+
+
+def _with_cluster_flags(cluster: Cluster, finding: Finding) -> Finding:
+    return replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
+
+
+def _worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) -> str:
+    """Return the key of a workload's pod with the most serious problem; "" if the name is not that of a workload."""
+    pods = workload_pods(cluster, name, cluster.default_namespace)
+    keys = [pod.key for pod in pods]
+    if len(keys) < 2:
+        return "".join(keys)
+    states = read_states(cluster, cancel, only=set(keys))
+    worst = min(keys, key=lambda key: RANK[states[key].severity if key in states else Severity.UNKNOWN])
+    if worst in states and states[worst].severity in PASSED:
+        frontend.note(
+            tr("{name} has {count} pods, all healthy; showing {pod}.", name=name, count=len(keys), pod=worst)
+        )
+        return worst
+    frontend.note(
+        tr(
+            "{name} has {count} pods; showing {pod}, whose state is the worst.",
+            name=name,
+            count=len(keys),
+            pod=worst,
+        )
+    )
+    return worst
+
+
+def _owning_pod(cluster: Cluster, address: str, cancel: Cancel) -> str:
+    """Return the key of the pod with an address, running or not; "" if none. Raises UsageError for several."""
+    if not is_address(address):
+        return ""
+    owners = whois(cluster, address, cancel=cancel).owners
+    pods = [owner for owner in owners if owner.role in ("pod", "attachment", "vm") and owner.subnet]
+    pods = [pod for pod in pods if pod.namespace == cluster.options.namespace] or pods
+    if len(pods) > 1:
+        raise UsageError(
+            tr("{count} pods have the address {address}.", count=len(pods), address=address),
+            tr("Choose one: {keys}.", keys=", ".join(pod.key for pod in pods)),
+        )
+    return "".join(pod.key for pod in pods)
+
+
+def _find(cluster: Cluster, name: str) -> Endpoint:
+    if cluster.live:  # this also finds Kube-OVN and ovn-central, while the pod is looked up
+        cluster.pool.submit(cluster.app_pods, *OVS_LABELS)
+    return find_subject(cluster, name, cluster.default_namespace)
+
+
+def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = None) -> Report:
+    """Return the steps to a pod's network and, if all are done, the problems behind ``pods``."""
+    if cluster.live and nic.lsp and nic.phase == "Running":
+        prefetch_for_pod(cluster, nic, cancel)
+    report = pod_network(cluster, nic, *nic.attached, ahead=True)
+    if RANK[report.worst] >= RANK[Severity.INFO]:
+        later = findings_of(_check_running, cluster, (nic, *nic.attached), cancel)
+        report = Report(_title(nic, later) or report.title, [*report.checks, *later])
+    return Report(report.title, [_with_cluster_flags(cluster, check) for check in report.checks])
+
+
+def _manifest_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
+    if pod := model.object(Pod, nic.pod_key):
+        subject = Outlier.of(pod)
+        for problem in (*check_features(model, subject, pod), *check_applied_subnets(model, subject, pod)):
+            yield finding_of(problem, model.namespace)
+
+
+def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
+    """Return what works for a pod that has been set up, and then its problems, causes first."""
+    checks = check_one_pod(cluster, nics)
+    traces = run_check(trace_one_pod, cluster, nics, checks.result, cancel)
+    if isinstance(traces, Crash):
+        traces = EndpointTraces(PodConnections(crashes=[traces]))
+    connections = traces.connections or PodConnections()
+    states = dict.fromkeys(state for nic in nics for state in endpoint_findings(nic, checks, traces))
+    steps = [
+        *_inside_steps(nics, checks),
+        *findings_of(_manifest_findings, current_model(cluster), nics[0]),
+        *(state for state in states if state.severity not in PASSED and state.key not in _SHOWN_AS_STEPS),
+    ]
+    steps = without_repeated_crashes([*steps, *checks.result.crashes, *connections.crashes])
+    if not any(step.key == CRASHED for step in steps):
+        steps += _path_steps(nics[0], connections)
+    return sorted(steps, key=lambda step: step.severity not in PASSED)
+
+
+def _inside_steps(nics: Sequence[Endpoint], checks: EndpointChecks) -> Iterator[Finding]:
+    """Yield the step that the pod has its addresses, or why there is no way to read them."""
+    is_changed = any(isinstance(problem, (AddressRemoved, MacChanged)) for problem in checks.result.problems)
+    if checks.entered_pods and not is_changed:
+        address = ", ".join(ip for nic in nics if nic.lsp for ip in nic.ips)
+        yield passed_step("pod.inside", tr("Address inside the pod"), address, address=address)
+    for error in checks.result.errors:
+        if error.source == INSIDE_PODS and not error.is_error:
+            yield Finding(Severity.SKIPPED, "pod.inside", tr("Address inside the pod"), error.reason)
+
+
+def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]:
+    """Yield a step for each target to which no NIC fails to connect: it is reached, or not verified."""
+    if nic.vlan and not connections.not_checked and not connections.check("gateway").traced:
+        yield _unverified("gateway", tr("The gateway is on the physical network."))
+    for check in connections.checks:
+        if check.failures:
+            continue
+        if check.unknown:
+            usual = tr("It depends on the physical network or on a proxy outside OVN.")
+            yield _unverified(check.target, check.why_unknown or usual)
+        else:
+            evidence = tr("to {name}", name=tr(TARGET_PHRASES[check.target]))
+            yield passed_step("pod.traced", tr("Path through OVN"), evidence, target=check.target)
+
+
+def _unverified(target: Target, why: str) -> Finding:
+    title = tr("The path to {name} is not verified", name=tr(TARGET_PHRASES[target]))
+    advice = tr("Test it from inside the pod.")
+    return Finding(Severity.INFO, "pod.unverified", title, why, next_step=advice, facts={"target": target})
+
+
+def _unverified_title(nic: Endpoint, checks: Sequence[Finding]) -> str:
+    """Return the verdict on a pod without a problem; "" if all of its paths were verified."""
+    names = [tr(TARGET_NAMES[check.facts["target"]]) for check in checks if check.key == "pod.unverified"]
+    if not names:
+        return ""
+    return tr("{pod} is set up. Paths not verified: {names}.", pod=nic.key, names=join(", ", names))
+
+
+def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
+    """Return the verdict on a pod that has been set up; "" if it has no problem."""
+    problems = [check for check in checks if check.severity in (Severity.CRITICAL, Severity.WARNING)]
+    if problems:
+        return _problem_title(nic, problems)
+    if unknown := next((check for check in checks if check.severity is Severity.UNKNOWN), None):
+        return failure_headline(nic, unknown)
+    policy = next(filter(is_policy_note, checks), None)
+    return tr("{pod}: {cause}", pod=nic.key, cause=policy.title) if policy else _unverified_title(nic, checks)
+
+
+def _problem_title(nic: Endpoint, problems: Sequence[Finding]) -> str:
+    cause = problems[0]
+    if not nic.attached and any(problem.key == POD_KEYS["gateway"] for problem in problems):
+        return failure_headline(nic, cause)
+    for target, phrase in TARGET_PHRASES.items():
+        if cause.key == POD_KEYS[target]:
+            return headline(
+                nic, tr("{pod} has a problem reaching {name}", pod=nic.key, name=tr(phrase)), cause
+            )
+    return headline(nic, tr("{pod} has a network problem", pod=nic.key), cause)

@@ -1,0 +1,48 @@
+"""Render ``ko-tui cleanup``, ``reload`` and ``preflight``."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.i18n import tr
+from ko_tui.render.lines import text_lines
+from ko_tui.render.page import Block, Page, text_block
+
+if TYPE_CHECKING:
+    from ko_tui.backend.commands.admin.cleanup import Cleanup, CleanupResult
+    from ko_tui.backend.commands.admin.preflight import PermissionRow, Preflight, PreflightResult
+    from ko_tui.backend.commands.ko.reload.query import Reload, ReloadResult
+
+_ALLOWED = {True: "yes", False: "no ", None: "?  "}
+
+
+def render_cleanup(result: CleanupResult, query: Cleanup, page: Page) -> list[Block]:
+    return [text_block(map(str, result.found))]
+
+
+def render_reload(result: ReloadResult, query: Reload, page: Page) -> list[Block]:
+    return [text_block(f"{step.state:<12} {step.component} {step.detail}".rstrip() for step in result.steps)]
+
+
+def render_preflight(result: PreflightResult, query: Preflight, page: Page) -> list[Block]:
+    heading = tr(
+        "{user} on {label} ({server}), Kube-OVN in {namespace}",
+        user=result.user,
+        label=result.context,
+        server=result.server,
+        namespace=result.namespace,
+    )
+    footer = tr("Every command is logged in {value}", value=result.audit_log)
+    problems = [text for finding in result.findings for text in (finding.title, finding.next_step) if text]
+    if not result.permissions:
+        return [*text_lines(*problems)]
+    verdict = problems or [tr("All permissions for reading are granted.")]
+    reasons = dict.fromkeys(row.problem for row in result.permissions if row.problem)
+    rows = map(_permission_text, result.permissions)
+    return [*text_lines(*verdict, *reasons), text_block([heading, *rows, footer])]
+
+
+def _permission_text(row: PermissionRow) -> str:
+    scope = tr(" in {namespace}", namespace=row.namespace) if row.namespace else ""
+    purpose = "" if row.needed else tr("  (for actions that write)")
+    return f"  {_ALLOWED[row.allowed]}  {row.permission}{scope}{purpose}"

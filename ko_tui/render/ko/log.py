@@ -1,0 +1,26 @@
+"""Render ``ko-tui log``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ko_tui.backend.commands.explain.log_bundle import explain_log_bundle
+from ko_tui.backend.commands.ko.log.query import Log, LogResult
+from ko_tui.i18n import tr
+from ko_tui.render.explain.state import archive_lines
+from ko_tui.render.lines import plain
+from ko_tui.render.page import Block, Page, text_block
+from ko_tui.util.files import replace_file, writable
+
+
+def render_log(result: LogResult, query: Log, page: Page) -> Iterator[Block]:
+    """Name the archive, and write the explanation of its messages to a text file beside it."""
+    archive = result.archive
+    size = f"{archive.size / 1e6:.1f} MB" if archive.size >= 100_000 else f"{archive.size / 1e3:.1f} kB"
+    yield text_block([tr("{path}: {files} files, {size}", path=archive.path, files=archive.files, size=size)])
+
+    summary = archive.path.with_name(f"{archive.path.name}.txt")
+    lines = archive_lines(explain_log_bundle(archive.path))
+    with writable(summary):
+        replace_file(summary, "".join(f"{plain(line)}\n" for line in lines).encode())
+    yield text_block([tr("{path}: explanations of the log messages", path=summary)])

@@ -1,0 +1,243 @@
+"""Render the reachability grid as lines or CSV."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, TypeVar
+
+from rich.cells import cell_len
+
+from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, failure_reasons, group_names
+from ko_tui.backend.paths.reach.result import Reach, ReachState
+from ko_tui.i18n import N_, english, plural, tr
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, spaced, warnings
+from ko_tui.render.page import Block, Page, Unfolded, Verbatim
+from ko_tui.render.reach.open_ports import open_ports_lines
+from ko_tui.render.reach.sources import reach_groups, reach_lines, reach_reason, reach_state, state_word
+from ko_tui.util.escaping import visible
+
+if TYPE_CHECKING:
+    from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
+
+HEADINGS: dict[str, str] = {
+    "namespace": N_("NAMESPACE"),
+    "subnet": N_("SUBNET"),
+    "node": N_("NODE"),
+    "pod": N_("POD"),
+}
+
+T = TypeVar("T")
+_MIN_NAME_WIDTH = 9
+_MAX_NAME_WIDTH = 24
+_MIN_CELL_WIDTH = 4
+_MAX_TITLE_WIDTH = 18
+_RESULT_WIDTH = 9
+_GAP = "  "
+_MAX_NAMED_SOURCES = 3
+_MAX_NAMED_SERVICES = 2
+_MAX_REASONS = 3
+
+
+def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable[Block]:
+    """Render the result of ``reach``: open ports, the sources of one destination, or the grid."""
+    if result.open:
+        return open_ports_lines(result.open, lists_all=query.all)
+    if query.words:
+        max_names = len(result.sources) if query.all else _MAX_NAMED_SOURCES
+        return [*reach_lines(result.sources, max_names), *_trace_advice(result, query, page)]
+    if query.csv:
+        return [Verbatim(grid_csv(result.columns, result.grouping))]
+    return [
+        _grid_summary(result),
+        Unfolded(grid_lines(result.columns, result.grouping, page.width)),
+        *_legend(result),
+        *reason_lines(result.columns, None if query.all else _MAX_REASONS),
+    ]
+
+
+def _legend(result: ReachResult) -> list[Line]:
+    cells = (cell for column in result.columns for cell in column.cells(result.grouping).values())
+    text = tr("allowed: OVN delivers the packets, but the node of a source or endpoint was not checked.")
+    return [[(text, "dim")]] if any(cell.only_ovn for cell in cells) else []
+
+
+def _grid_summary(result: ReachResult) -> Line:
+    """Return how many Services have connections that fail by a fault, or else whether all are known."""
+    faults = (ReachState.FAILS, ReachState.PARTLY)
+    failing = sum(
+        any(reach.state in faults for _, reach in column.results.by_state) for column in result.columns
+    )
+    if failing:
+        text = tr(
+            "Services with failing connections: {count:,} of {total:,}",
+            count=failing,
+            total=len(result.columns),
+        )
+    else:
+        text = tr("No problems found") if result.ok else tr("Some results are unknown")
+    return [(text, "strong")]
+
+
+def _trace_advice(result: ReachResult, query: ReachQuery, page: Page) -> list[Line]:
+    """Return the command that traces the worst source that cannot connect, if there is one."""
+    failed = [reach for reach in result.sources if reach.reached is False]
+    if result.ok or not failed:
+        return []
+    blocked = min(failed, key=lambda reach: reach.state).source
+    command = page.options.command_line("trace", blocked.display_key, *query.words)
+    return [BLANK, [(visible(tr("See the path and the next steps: {command}", command=command)), "dim")]]
+
+
+def cell_line(cell: GridCell | None) -> Line:
+    """Return the word for the state of a cell; if the sources differ, ``8 yes, 1 no, 3 unknown``.
+
+    ``allowed`` takes the place of ``yes`` if a node of any of these connections was not checked. Sources that do not
+    apply are not counted.
+    """
+    if cell is None or not cell.count:
+        return [("-", "dim")]
+    working = (ReachState.ALLOWED if cell.only_ovn else ReachState.CONNECTS, cell.reached)
+    counts: Counter[str] = Counter()
+    tones: dict[str, Tone] = {}
+    for state, count in (working, *(pair for pair in cell.states if pair[0] < ReachState.NOT_APPLICABLE)):
+        word, tone = state_word(state)
+        counts[word] += count
+        tones.setdefault(word, tone)
+    pieces = [
+        (word if count == cell.count else f"{count:,} {word}", tones[word])
+        for word, count in counts.items()
+        if count
+    ]
+    if not pieces:
+        return [state_word(ReachState.NOT_APPLICABLE)]
+    return [*((f"{text}, ", tone) for text, tone in pieces[:-1]), pieces[-1]]
+
+
+def cell_piece(cell: GridCell | None) -> Piece:
+    """Return the text of a cell in the tone of its worst state."""
+    return plain(cell_line(cell)), state_word(cell.states[0][0])[1] if cell and cell.states else "dim"
+
+
+def cell_reason_lines(column: GridColumn, by: Grouping, name: str) -> list[Line]:
+    """Return each result and reason among the sources of a cell, followed by these sources."""
+    if column.problem:
+        return warnings([column.problem], "")
+    lines: list[Line] = []
+    for group in reach_groups(column.of(by, name)):
+        sources = named([reach.source.display_key for reach in group], 2)
+        state, tone = reach_state(group[0])
+        reason = visible(reach_reason(group[0]))
+        lines.append([(f"{padded(state, _RESULT_WIDTH)}{_GAP}", tone), (reason or sources, "")])
+        if reason:
+            lines.append([(f"{padded('', _RESULT_WIDTH)}{_GAP}{sources}", "dim")])
+    return lines
+
+
+def cell_reasons_text(results: Iterable[Reach]) -> str:
+    """Return the most frequent reason in a cell, with its number of sources if there are other reasons."""
+    reasons = failure_reasons(results)
+    if not reasons:
+        return ""
+    why, sources = reasons[0]
+    return why if len(reasons) == 1 else f"{why} ({len(sources)})"
+
+
+def name_width(names: Sequence[str], by: str) -> int:
+    """Return the width of the first column."""
+    widest = max(map(cell_len, [*names, tr(HEADINGS[by])]))
+    return max(_MIN_NAME_WIDTH, min(_MAX_NAME_WIDTH, widest))
+
+
+def column_width(title: str, cells: Iterable[str]) -> int:
+    """Return the width of a Service's column. A long title is truncated, but never a cell."""
+    return max(_MIN_CELL_WIDTH, min(_MAX_TITLE_WIDTH, cell_len(title)), *map(cell_len, cells))
+
+
+def grid_lines(columns: Sequence[GridColumn], by: Grouping, width: int) -> list[Line]:
+    """Return the grid for a terminal of this width. Columns that do not fit follow in further tables.
+
+    As on the screen, the rows are the Services unless there are more groups of sources.
+    """
+    names = group_names(columns, by)
+    titles = [column.target.title for column in columns]
+    cells = [column.cells(by) for column in columns]
+    if len(names) <= len(columns):
+        first = _table_column(tr("SERVICE"), titles, _label)
+        others = [_table_column(name, [each.get(name) for each in cells], cell_line) for name in names]
+    else:
+        first = _table_column(tr(HEADINGS[by]), names, _label)
+        others = [
+            _table_column(title, list(map(each.get, names)), cell_line)
+            for title, each in zip(titles, cells, strict=True)
+        ]
+    lines: list[Line] = []
+    for table in _split_columns(first, others, width):
+        lines += [BLANK, *([piece for cell in row for piece in cell] for row in zip(*table, strict=True))]
+    return lines[1:]
+
+
+def _label(name: str, tone: Tone = "name") -> Line:
+    return [(cut(visible(name), _MAX_NAME_WIDTH, middle=True), tone)]
+
+
+def _table_column(heading: str, cells: Sequence[T], render: Callable[[T], Line]) -> list[Line]:
+    """Return a heading and its cells, padded to the same width and followed by a gap. Most cells are equal."""
+    distinct = list(set(cells))
+    lines = [_label(heading, "head"), *map(render, distinct)]
+    width = max(cell_len(plain(line)) for line in lines) + len(_GAP)
+    filled: list[Line] = [[*line, (" " * (width - cell_len(plain(line))), "")] for line in lines]
+    line_of = dict(zip(distinct, filled[1:], strict=True))
+    return [filled[0], *map(line_of.__getitem__, cells)]
+
+
+def _split_columns(first: list[Line], others: Iterable[list[Line]], width: int) -> Iterator[list[list[Line]]]:
+    """Yield tables that fit in ``width``, each with the ``first`` column and at least one other."""
+    table = [first]
+    for column in others:
+        if len(table) > 1 and sum(cell_len(plain(cells[0])) for cells in (*table, column)) > width + len(
+            _GAP
+        ):
+            yield table
+            table = [first]
+        table.append(column)
+    yield table
+
+
+def reason_lines(columns: Sequence[GridColumn], limit: int | None) -> list[Line]:
+    """Return why sources cannot connect, the worst and most frequent reasons first, each with its Services."""
+    counts: Counter[tuple[ReachState, str]] = Counter()
+    titles: dict[tuple[ReachState, str], list[str]] = {}
+    for column in columns:
+        found = column.results.reasons()
+        if column.problem:
+            found[ReachState.UNKNOWN, column.problem] = 1
+        counts.update(found)
+        for reason in found:
+            titles.setdefault(reason, []).append(column.target.title)
+    shown = sorted(counts, key=lambda reason: (reason[0], -counts[reason], english(reason[1])))[:limit]
+    lines: list[Line] = [
+        [
+            state_word(state),
+            (f"  {named(titles[state, why], _MAX_NAMED_SERVICES)}: ", "name"),
+            (visible(why), ""),
+        ]
+        for state, why in shown
+    ]
+    if more := len(counts) - len(shown):
+        lines.append(
+            [(plural(more, "{count:,} more reason (--all)", "{count:,} more reasons (--all)"), "dim")]
+        )
+    return spaced(lines)
+
+
+def grid_csv(columns: Sequence[GridColumn], by: Grouping) -> str:
+    """Return the grid as CSV, with a header row."""
+    output = io.StringIO()
+    writer = csv.writer(output, lineterminator="\n")
+    writer.writerow([by, *(column.target.title for column in columns)])
+    for name in group_names(columns, by):
+        writer.writerow([name, *(cell_piece(column.cells(by).get(name))[0] for column in columns)])
+    return output.getvalue()
