@@ -130,7 +130,7 @@ QUERIES: dict[str, CommandEntry] = {
     "when": CommandEntry(
         Group.CAUSE,
         N_("find the change that broke a connection"),
-        query="ko_tui.backend.commands.changes.query:When",
+        query="ko_tui.backend.commands.when.query:When",
         renderer="ko_tui.render.when:render_when",
         examples={"default/client svc/empty tcp 80": N_("Find the change that broke a connection")},
         tools=(
@@ -354,7 +354,7 @@ QUERIES: dict[str, CommandEntry] = {
         Group.KUBECTL_KO,
         N_("check the health of Kube-OVN"),
         query="ko_tui.backend.commands.ko.diagnose.query:Diagnose",
-        renderer="ko_tui.render.report:render_diagnosis",
+        renderer="ko_tui.render.ko.diagnose:render_diagnosis",
         examples={"all": "", "node kube-ovn-worker --no-probes": ""},
     ),
     "env-check": CommandEntry(
@@ -368,14 +368,14 @@ QUERIES: dict[str, CommandEntry] = {
         Group.KUBECTL_KO,
         N_("check the performance settings of every node"),
         query="ko_tui.backend.commands.ko.tuning.query:Tuning",
-        renderer="ko_tui.render.report:render_tuning",
+        renderer="ko_tui.render.ko.tuning:render_tuning",
         examples={"check": ""},
     ),
     "reload": CommandEntry(
         Group.KUBECTL_KO,
         N_("restart the components of Kube-OVN, one at a time"),
         query="ko_tui.backend.commands.ko.reload.query:Reload",
-        renderer="ko_tui.render.admin.preflight:render_reload",
+        renderer="ko_tui.render.ko.reload:render_reload",
         examples={"--allow-write": ""},
     ),
     "perf": CommandEntry(
@@ -389,7 +389,7 @@ QUERIES: dict[str, CommandEntry] = {
         Group.KUBECTL_KO,
         N_("show the NetworkPolicy behind an ACL sample of OVN"),
         query="ko_tui.backend.commands.ko.acl_sample:AclSample",
-        renderer="ko_tui.render.drops:render_acl_sample",
+        renderer="ko_tui.render.ko.acl_sample:render_acl_sample",
         examples={"decode 0x640abcde000000c8": "", "listen --node kube-ovn-worker": ""},
     ),
     "snapshot": CommandEntry(
@@ -403,7 +403,7 @@ QUERIES: dict[str, CommandEntry] = {
         Group.ADMINISTRATION,
         N_("remove what interrupted runs left in the cluster"),
         query="ko_tui.backend.commands.admin.cleanup:Cleanup",
-        renderer="ko_tui.render.admin.preflight:render_cleanup",
+        renderer="ko_tui.render.admin.cleanup:render_cleanup",
         examples={"": "", "--allow-write": ""},
     ),
     "rbac": CommandEntry(

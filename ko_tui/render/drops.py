@@ -11,7 +11,6 @@ from rich.cells import cell_len
 from ko_tui.backend.commands.drops.query import DropsResult
 from ko_tui.catalog import find_text
 from ko_tui.i18n import N_, english, join, plural, tr
-from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.flows.logical import logical_flow_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
@@ -28,14 +27,13 @@ from ko_tui.render.lines import (
     text_lines,
     warnings,
 )
-from ko_tui.render.page import Block, Page, Verbatim
+from ko_tui.render.page import Block, Page
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
     from ko_tui.backend.commands.drops.details import DropDetails
     from ko_tui.backend.commands.drops.query import Drops
-    from ko_tui.backend.commands.ko.acl_sample import AclSample, DecodedSample
 
 HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("WHERE"), N_("RULE"), N_("OBJECT"), N_("AGE"))
 _NARROW_HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("RULE"))
@@ -48,23 +46,6 @@ def render_drops(result: DropsResult, query: Drops, page: Page) -> Sequence[Bloc
     """Return the output of the command ``drops``: a table of counters."""
     width = 0 if query.output_format == "wide" else page.columns
     return drops_lines(result.report, everything=query.all, new_only=bool(query.duration), width=width)
-
-
-def render_acl_sample(sample: DecodedSample, query: AclSample, page: Page) -> list[Block]:
-    """Return the output of the command ``acl-sample`` for one sample."""
-    acl = sample.acl_row
-    rule = sample.rule
-    fields = {
-        "OBJECT": owner_label(sample.owner),
-        "ACL": f"{acl.uuid[:8]}  {acl.detail}" if acl else "",
-        "DROPPED BY": f"{rule.text}, {rule.where}" if rule else "",
-        "APPLICATION": f"{sample.application_id or ''} {sample.application or ''}".strip(),
-        "DATAPATH": sample.datapath,
-        "METADATA": f"{sample.metadata} ({sample.metadata:#x})",
-    }
-    lines = [] if sample.ok else [tr("No ACL and no logical flow has this number.")]
-    lines += [f"{name:<12} {visible(value)}" for name, value in fields.items() if value]
-    return [Verbatim("\n".join(lines) + "\n")]
 
 
 def drops_lines(

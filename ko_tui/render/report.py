@@ -3,70 +3,40 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import NOTES, PASSED, Finding, Severity, causes_first, is_consequence
-from ko_tui.i18n import join, tr
-from ko_tui.render.finding import finding_lines, not_checked_lines
+from ko_tui.i18n import tr
+from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Tone, cut, padded, spaced, text_lines
-from ko_tui.render.page import Block, Page, Unfolded
-from ko_tui.util.escaping import one_line, visible
+from ko_tui.render.lines import BLANK, Line, Tone, padded
+from ko_tui.render.page import Page
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.ko.diagnose.query import Diagnose
-    from ko_tui.backend.commands.ko.env_check import EnvCheck
-    from ko_tui.backend.commands.ko.tuning.query import Tuning
     from ko_tui.backend.commands.report_result import ReportResult
-    from ko_tui.backend.commands.why.query import Why
 
-_ALWAYS_SHOWN = ("subnet.addresses",)
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once
 
 
-def render_report(result: ReportResult, query: Diagnose | EnvCheck | Tuning | Why, page: Page) -> list[Line]:
+class ReportOptions(Protocol):
+    """A query whose result is a list of checks."""
+
+    @property
+    def all(self) -> bool:
+        """Whether passed checks are listed too."""
+
+
+def render_report(result: ReportResult, query: ReportOptions, page: Page) -> list[Line]:
     """Render ``ko-tui env-check``: the number of checks by severity, then the checks."""
     return [report_heading(result), *report_lines(result.checks, page.text_width, show_passed=query.all)]
-
-
-def render_diagnosis(result: ReportResult, query: Diagnose, page: Page) -> list[Line]:
-    """Render ``ko-tui diagnose``: the problems in full, a line for each kind of note, and one for what was skipped."""
-    skipped = [check.title for check in result.checks if check.severity is Severity.SKIPPED]
-    if query.all or len(skipped) == len(result.checks):
-        return render_report(result, query, page)
-    width = page.text_width
-    in_full: list[Finding] = []
-    notes: dict[str, list[Finding]] = {}
-    for check in causes_first(result.checks, lambda check: (check.key, check.object)):
-        if check.severity not in (Severity.OK, *NOTES) or check.key in _ALWAYS_SHOWN:
-            in_full.append(check)
-        elif check.severity is Severity.INFO:
-            notes.setdefault(check.title, []).append(check)
-    hint: Line = [(f" {tr('All checks with their details: --all')}", "dim")]
-    rest = [*(_note_line(alike, width) for alike in notes.values()), *not_checked_lines(skipped, width), hint]
-    verdict = text_lines(tr("No problems found"), tone="good") if result.ok else []
-    return [*verdict, report_heading(result), *report_lines(in_full, width, show_passed=False), *spaced(rest)]
 
 
 def report_heading(result: ReportResult) -> Line:
     """Return the title of a report with the number of its checks by severity."""
     return [(tr("{name}: {text}", name=result.title, text=result.summary or tr("no checks ran")), "strong")]
-
-
-def _note_line(notes: Sequence[Finding], width: int) -> Line:
-    """Return the title that notes share, and as much of their evidence as fits."""
-    evidence = join("; ", dict.fromkeys(note.evidence for note in notes))
-    text = one_line(join(": ", filter(None, (notes[0].title, evidence))))
-    return [(cut(f" {glyphs().dot} {text}", width), "")]
-
-
-def render_tuning(result: ReportResult | str, query: Tuning, page: Page) -> Sequence[Block]:
-    """Render ``ko-tui tuning``: the checks, or one line that an action for kernel modules has emitted."""
-    if isinstance(result, str):
-        return [Unfolded([[(visible(result), "")]])]
-    return render_report(result, query, page)
 
 
 def report_lines(

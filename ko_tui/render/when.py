@@ -12,8 +12,8 @@ from ko_tui.render.trace.comparison import two_traces_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.changes.query import When, WhenResult
     from ko_tui.backend.commands.when.connection_history import ConnectionHistory, StateChange
+    from ko_tui.backend.commands.when.query import When, WhenResult
     from ko_tui.render.page import Page
 
 # All by StateChange.works:

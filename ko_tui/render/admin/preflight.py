@@ -1,4 +1,4 @@
-"""Render ``ko-tui cleanup``, ``reload`` and ``preflight``."""
+"""Render ``ko-tui preflight``."""
 
 from __future__ import annotations
 
@@ -9,19 +9,9 @@ from ko_tui.render.lines import text_lines
 from ko_tui.render.page import Block, Page, text_block
 
 if TYPE_CHECKING:
-    from ko_tui.backend.commands.admin.cleanup import Cleanup, CleanupResult
     from ko_tui.backend.commands.admin.preflight import PermissionRow, Preflight, PreflightResult
-    from ko_tui.backend.commands.ko.reload.query import Reload, ReloadResult
 
 _ALLOWED = {True: "yes", False: "no ", None: "?  "}
-
-
-def render_cleanup(result: CleanupResult, query: Cleanup, page: Page) -> list[Block]:
-    return [text_block(map(str, result.found))]
-
-
-def render_reload(result: ReloadResult, query: Reload, page: Page) -> list[Block]:
-    return [text_block(f"{step.state:<12} {step.component} {step.detail}".rstrip() for step in result.steps)]
 
 
 def render_preflight(result: PreflightResult, query: Preflight, page: Page) -> list[Block]:

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.commands.changes.query import When, WhenResult
 from ko_tui.backend.commands.when.connection_history import (
     StateChange,
 )
+from ko_tui.backend.commands.when.query import When, WhenResult
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail

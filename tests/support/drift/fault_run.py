@@ -11,12 +11,13 @@ from typing import TypeVar
 import msgspec
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.changes.query import Changes, When
+from ko_tui.backend.commands.changes.query import Changes
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Query, Result
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.when.connection_history import StateChange
+from ko_tui.backend.commands.when.query import When
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import KoError

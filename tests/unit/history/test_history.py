@@ -17,9 +17,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.decoding import read_object
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
-from ko_tui.backend.commands.changes.query import When
 from ko_tui.backend.commands.map.query import NetworkMap
 from ko_tui.backend.commands.when.connection_history import connection_history
+from ko_tui.backend.commands.when.query import When
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.database_log.past_state import cluster_at
