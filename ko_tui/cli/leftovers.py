@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ko_tui.backend.commands.temporary.journal import describe_settings, read_journals
-from ko_tui.backend.model.state.restore_journal import unfinished_restores
-from ko_tui.backend.model.state.restore_progress import next_steps
+from ko_tui.backend.model.facts.restore_journal import unfinished_restores
+from ko_tui.backend.model.facts.restore_progress import next_steps
 from ko_tui.cli.messages import note
 from ko_tui.i18n import tr
 

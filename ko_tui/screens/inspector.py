@@ -101,7 +101,7 @@ class Inspector:
 
 
 def _find_manifest(lookup: ObjectLookup, session: Cluster, _cancel: Cancel) -> tuple[str, str] | None:
-    from ko_tui.backend.model.state.manifests import (
+    from ko_tui.backend.model.facts.manifests import (
         read_manifest,  # the first paint must not wait for the backend
     )
 

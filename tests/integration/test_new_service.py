@@ -7,7 +7,7 @@ from typing import Any
 
 from ko_tui.backend.access.kinds.services import EndpointSlice
 from ko_tui.backend.commands.when.query import When
-from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster

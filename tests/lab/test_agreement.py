@@ -16,9 +16,9 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.database_log.log import read_database_log
+from ko_tui.backend.model.facts.ports import all_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
-from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.ports.subject import Nic
 from tests.lab.command_line import CommandLine

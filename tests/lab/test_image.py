@@ -11,8 +11,8 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ExecError, ProgramStartError
 from ko_tui.backend.commands.ko.env_check import check_node
+from ko_tui.backend.model.facts.routes import route_to
 from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.state.routes import route_to
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 

@@ -23,10 +23,10 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why import query as why
 from ko_tui.backend.model import budget, node_limit
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.facts.nodes import bridge
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.model.nodes import bridge
-from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.reach.reachability import reach

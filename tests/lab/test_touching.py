@@ -13,8 +13,8 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.commands.pods.policies import policies_of
-from ko_tui.backend.model.state.pod_annotations import describe_annotations
-from ko_tui.backend.model.state.switch_ports import interface_of
+from ko_tui.backend.model.facts.pod_annotations import describe_annotations
+from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.running import RunningLab

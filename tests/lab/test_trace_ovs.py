@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.model.state.switch_ports import switch_ports
+from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_counts import live_counts

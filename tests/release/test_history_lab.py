@@ -11,7 +11,7 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.database_log.changes import changes_since
-from ko_tui.backend.model.state.members import control_socket
+from ko_tui.backend.model.facts.members import control_socket
 from tests.lab.command_line import CommandLine
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab

@@ -23,7 +23,7 @@ from ko_tui.backend.commands.ko.database.restore.plan import plan_restore
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.commands.temporary.leftovers import find_leftovers
-from ko_tui.backend.model.state.restore_journal import STEPS, RestoreJournal, load
+from ko_tui.backend.model.facts.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.cli.entry import main
 from tests.support.lab.api.store import Entry
 from tests.support.lab.places import end, until

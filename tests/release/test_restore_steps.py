@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.commands.ko.database.restore.steps import RestoreStoppedError
-from ko_tui.backend.model.state.restore_journal import PUT_BACK
+from ko_tui.backend.model.facts.restore_journal import PUT_BACK
 from ko_tui.errors import UsageError
 from tests.support.restore_cases import (
     Case,

@@ -7,7 +7,7 @@ import lzma
 import re
 
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.model.state.members import RaftMember
+from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.ovn.output.cluster_status import parse_status
 from tests.support.folders import FIXTURES
 

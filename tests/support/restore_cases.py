@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.commands.ko.database.restore.member_files import DATABASE_FILES
 from ko_tui.backend.commands.ko.database.restore.steps import Restore
-from ko_tui.backend.model.state.restore_journal import STEPS, CentralNode, RestoreJournal, load
+from ko_tui.backend.model.facts.restore_journal import STEPS, CentralNode, RestoreJournal, load
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.ovsdb.file import loads
 from tests.unit.restore_model import Killed, ModelCentral, member, standalone

@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 from hypothesis import strategies as st
 
-from ko_tui.backend.model.state.restore_journal import (
+from ko_tui.backend.model.facts.restore_journal import (
     PUT_BACK,
     STEPS,
     CentralNode,

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.cache import TtlCache
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
-from ko_tui.backend.model.state.members import RaftMember
+from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.ovn.output.cluster_status import RaftStatus
 

@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status.collect import collect_health
-from ko_tui.backend.model.state.static_routes import unused_routes
+from ko_tui.backend.model.facts.static_routes import unused_routes
 from ko_tui.backend.paths.trace.model import InvalidAddressError
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS
 from ko_tui.ovn.object_ref import ObjectRef

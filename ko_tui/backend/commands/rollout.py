@@ -23,8 +23,8 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     Resource,
 )
+from ko_tui.backend.model.facts.rollout_state import Rollout, rollout_of
 from ko_tui.backend.model.finding import OnText, quiet
-from ko_tui.backend.model.state.rollout_state import Rollout, rollout_of
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 

@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.base import ObjectT, TypedObject, UndecodableEr
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import NotFoundError
-from ko_tui.backend.model.state.controller import predates
+from ko_tui.backend.model.facts.controller import predates
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
 from ko_tui.ovn.canonical_rows import canonical_row

@@ -11,8 +11,8 @@ from math import inf
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import current_question
 from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.facts.nodes import release_old_facts
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import release_old_facts
 from ko_tui.util.garbage import collect_if_grown
 
 _selected: ContextVar[Model | None] = ContextVar("model", default=None)

@@ -11,8 +11,8 @@ from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.crashes import CRASHED
+from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr

@@ -23,12 +23,12 @@ from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.changes import Change, ObjectStore, changed_keys, decode_all, list_kind, row_changes
+from ko_tui.backend.model.facts.controller import controller_flags, controller_release
+from ko_tui.backend.model.facts.controller_flags import ControllerFlags
 from ko_tui.backend.model.readers import Readers, Reads
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE
 from ko_tui.backend.model.settling import Reading
 from ko_tui.backend.model.slow_reads import SlowRead, list_in_parallel, read_in_parallel
-from ko_tui.backend.model.state.controller import controller_flags, controller_release
-from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

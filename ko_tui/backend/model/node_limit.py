@@ -12,9 +12,9 @@ from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.budget import MAX_POD_EXECS, Budget, choose_pods
 from ko_tui.backend.model.current import using_model
+from ko_tui.backend.model.facts.chassis import read_chassis
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.chassis import read_chassis
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 

@@ -10,10 +10,10 @@ from typing import Any, Self
 
 from ko_tui.backend.access.kinds.base import ObjectT, TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.model.facts.clock import seconds_since
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Check, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.state.clock import seconds_since
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.ovn.object_ref import ObjectRef
 

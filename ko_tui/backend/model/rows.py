@@ -10,9 +10,9 @@ from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.replicas.replica import Replica
 from ko_tui.backend.access.replicas.row_query import RowQuery
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.ports import ROWS_MAX_AGE
 from ko_tui.backend.model.model import STRICT_AGE, Model
-from ko_tui.backend.model.ports import ROWS_MAX_AGE
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 

@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.model.doubts import doubts
-from ko_tui.backend.model.state.port_bindings import port_bindings
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.simulator import Simulator

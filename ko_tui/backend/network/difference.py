@@ -15,12 +15,12 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.model.database_log.log import read_database_log
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
-from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.network.services.backends import TRIGGERED_AT
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, tr

@@ -16,9 +16,9 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.facts.static_routes import POD_GATEWAY_PRIORITY
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.rows import read_rows
-from ko_tui.backend.model.state.static_routes import POD_GATEWAY_PRIORITY
 from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
 from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS, written_rows
 from ko_tui.backend.network.subnets.rows.keys import NAT, compared_values, row_name

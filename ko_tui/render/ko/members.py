@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
-from ko_tui.backend.model.state.members import RaftMember, describe_unreached, missing_servers
+from ko_tui.backend.model.facts.members import RaftMember, describe_unreached, missing_servers
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, table_lines, text_lines
 

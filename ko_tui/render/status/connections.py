@@ -12,7 +12,7 @@ from ko_tui.backend.commands.status.connections import (
     describe_unread_pods,
 )
 from ko_tui.backend.commands.status.pingers import PingCount
-from ko_tui.backend.model.state.pinger_output import ProbeKind
+from ko_tui.backend.model.facts.pinger_output import ProbeKind
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line, Piece, padded, section, with_unknown

@@ -14,7 +14,7 @@ from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.status.model import Health
-    from ko_tui.backend.model.state.members import RaftMember
+    from ko_tui.backend.model.facts.members import RaftMember
 
 WIDE = 140  # from this width on, the first table has all columns
 NARROW = 76  # below this width, it has only the role and the term

@@ -43,7 +43,7 @@ from ko_tui.util.escaping import one_line
 if TYPE_CHECKING:
     from ko_tui.backend.access.replicas.databases import DatabaseName
     from ko_tui.backend.commands.status.model import ChassisHealth, Health
-    from ko_tui.backend.model.state.members import RaftMember
+    from ko_tui.backend.model.facts.members import RaftMember
 
 SUMMARY_ROWS = 3
 DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")

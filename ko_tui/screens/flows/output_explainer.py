@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.explain.cluster_names import explain_with_names
 from ko_tui.backend.commands.explain.terms import explain_term
-from ko_tui.backend.model.state.northd import ovn_version
+from ko_tui.backend.model.facts.northd import ovn_version
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.explain.terms import term_lines

@@ -16,11 +16,11 @@ from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.commands.pods.policies import policies_of
 from ko_tui.backend.commands.whois.owners import canonical
 from ko_tui.backend.commands.whois.query import whois
+from ko_tui.backend.model.facts.pod_annotations import describe_annotations
+from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.model.names.lookup import allowed_ports, first_port
 from ko_tui.backend.model.names.selection import pod_filter
 from ko_tui.backend.model.names.syntax import parse_resource
-from ko_tui.backend.model.state.pod_annotations import describe_annotations
-from ko_tui.backend.model.state.switch_ports import interface_of
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

@@ -7,7 +7,7 @@ from typing import Literal
 from textual.app import App
 
 from ko_tui.backend.commands.temporary.journal import read_journals
-from ko_tui.backend.model.state.restore_journal import unfinished_restores
+from ko_tui.backend.model.facts.restore_journal import unfinished_restores
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import visible
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 
 from ko_tui.backend.access.cluster.background import background_work
-from ko_tui.backend.model.state.daemon_logs import TAIL, LogLine, daemon_pods, new_lines, read_daemon_logs
+from ko_tui.backend.model.facts.daemon_logs import TAIL, LogLine, daemon_pods, new_lines, read_daemon_logs
 from ko_tui.i18n import N_, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Tone, text_lines

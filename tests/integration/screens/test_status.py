@@ -15,9 +15,9 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.row_subjects import row_subject
-from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth

@@ -10,7 +10,7 @@ from itertools import islice, repeat
 from random import Random
 from typing import Any
 
-from ko_tui.backend.model.state.port_bindings import PortBindings, _binding
+from ko_tui.backend.model.facts.port_bindings import PortBindings, _binding
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.paths.trace.local import equal_priority_notes
 from ko_tui.ovn.explain.trace import explain_trace

@@ -13,7 +13,7 @@ import msgspec
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.archive import Archive, write_archive
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS
 from tests.support.drift import cluster
 from tests.support.drift.fault_lab import made
 from tests.support.drift.fault_run import Answers, Record, ask, ask_saved, contradictions, unknown

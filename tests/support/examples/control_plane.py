@@ -10,7 +10,7 @@ from typing import Any
 
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
 from ko_tui.backend.access.source import ENDPOINT_SLICES, ExecResult, ExecTimeoutError
-from ko_tui.backend.model.state.restore_journal import HELPER_APP
+from ko_tui.backend.model.facts.restore_journal import HELPER_APP
 from ko_tui.backend.network.control_plane import (
     components,
     controller,

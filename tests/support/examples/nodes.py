@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from ko_tui.backend.access.source import ExecResult, NotInSnapshotError
-from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.network.nodes import conditions, daemons, devices, kernel, logs, registration, tunnels
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster

@@ -6,7 +6,7 @@ from functools import partial
 
 from ko_tui.backend.access.cluster.pods import PINGER
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.network.control_plane.kube_proxy import NoKubeProxy
 from ko_tui.backend.network.nodes import pinger
 from ko_tui.util.escaping import utc_time

@@ -10,9 +10,9 @@ from ko_tui.backend.access.cluster import cache
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.facts.nodes import node_fact, release_old_facts
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import node_fact, release_old_facts
-from ko_tui.backend.model.stack import Stack
 from ko_tui.ovn.linux.netfilter import Table
 from tests.support.moved_clock import MovedClock
 from tests.support.saved import open_model

@@ -9,7 +9,7 @@ from ko_tui.backend.access.kinds.containers import Container, image_release, ima
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kube.decoding import read_page
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.model.state.controller_flags import (
+from ko_tui.backend.model.facts.controller_flags import (
     UNKNOWN_FLAGS,
     ControllerFlags,
     arguments_to_save,

@@ -16,7 +16,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
-from ko_tui.backend.model.state.controller import controller_flags, controller_release
+from ko_tui.backend.model.facts.controller import controller_flags, controller_release
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan

@@ -16,11 +16,11 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.row_evidence import with_evidence
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.facts.controller import controller_flags
+from ko_tui.backend.model.facts.controller_flags import ControllerFlags
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.openflow import DUMP_GROUPS
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.controller import controller_flags
-from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.network.gateways.routes import LogicalRouter, OwnHop, OwnHopOfPod
 from ko_tui.backend.network.policies.explanations import overriding_exceptions
 from ko_tui.backend.network.policies.peers import Peer

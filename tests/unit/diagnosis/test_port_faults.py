@@ -16,9 +16,9 @@ from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.query import Status, status_result
 from ko_tui.backend.commands.trace.reporting import trace_report
+from ko_tui.backend.model.facts.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.logical import datapaths
-from ko_tui.backend.model.state.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.paths.diagnosis.bindings import (
     stop_at_unbound_ports,
     stop_where_misrouted,

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import ExecTimeoutError, ForbiddenError, NotFoundError
-from ko_tui.backend.model import ports
+from ko_tui.backend.model.facts import ports
+from ko_tui.backend.model.facts.port_bindings import PortBindings
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.port_bindings import PortBindings
 from ko_tui.backend.paths.diagnosis import endpoint_rules, exit_rules, route_rules, service_rules
 from ko_tui.backend.paths.diagnosis.details import TUNNEL_NOT_SHOWN
 from ko_tui.backend.paths.diagnosis.model import flow_notes

@@ -29,11 +29,11 @@ from ko_tui.backend.commands.follow.sampling import choose_sample_rate
 from ko_tui.backend.commands.follow.stale_mac import compare_macs
 from ko_tui.backend.commands.query import Frontend, to_json
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.facts.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packets.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
 from ko_tui.backend.model.packets.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.network.nodes.daemons import SwitchSilent
 from ko_tui.backend.network.ports.interface import InterfaceDown
 from ko_tui.backend.paths.trace.request import parse_line

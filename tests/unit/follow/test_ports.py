@@ -21,7 +21,7 @@ from ko_tui.backend.commands.follow.ports import (
     check_ports,
     check_skipped_filters,
 )
-from ko_tui.backend.model.state.routes import Link, parse_links
+from ko_tui.backend.model.facts.routes import Link, parse_links
 from tests.support.folders import FIXTURES
 from tests.support.followed_paths import Node, way
 from tests.support.saved import open_model

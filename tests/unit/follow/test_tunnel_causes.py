@@ -31,8 +31,8 @@ from ko_tui.backend.commands.follow.model import CapturePoint, Gap, ObservedPack
 from ko_tui.backend.commands.follow.nodes import NodeInterfaces, Tap, WatchedNodes
 from ko_tui.backend.commands.follow.tunnel.xfrm import find_policy
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.facts.routes import parse_links
 from ko_tui.backend.model.packets.pcap import PcapStream
-from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request

@@ -112,7 +112,7 @@ def test_what_could_not_be_checked_makes_the_map_unknown(monkeypatch: pytest.Mon
     def refuse(*_: object, **__: object) -> None:
         raise ForbiddenError("not allowed")
 
-    monkeypatch.setattr("ko_tui.backend.model.ports.port_bindings", refuse)
+    monkeypatch.setattr("ko_tui.backend.model.facts.ports.port_bindings", refuse)
     monkeypatch.setattr("ko_tui.backend.network.gateways.routes.unused_routes", refuse)
     result = NetworkMap().run(changed_model())
     assert result.ok is None

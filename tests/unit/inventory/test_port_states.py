@@ -16,8 +16,8 @@ from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.database_log.past_state import cluster_at
+from ko_tui.backend.model.facts.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.model.unread import UnreadError

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 import pytest
 
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster

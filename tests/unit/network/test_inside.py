@@ -13,10 +13,10 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ForbiddenError
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.model import pods
 from ko_tui.backend.model.budget import MAX_POD_EXECS, MAX_UNREADY, choose_pods
+from ko_tui.backend.model.facts import pods
+from ko_tui.backend.model.facts.routes import parse_links
 from ko_tui.backend.model.names.lookup import find_endpoint
-from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.backend.network.ports import inside
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.reach.reachability import reach

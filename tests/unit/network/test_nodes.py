@@ -13,10 +13,10 @@ from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.facts.nodes import all_node_names
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import all_node_names
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
 from ko_tui.backend.network.nodes.kernel import NodeKernel, check_kernel

@@ -9,9 +9,9 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.facts.controller_flags import FEATURES, Feature
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.controller_flags import FEATURES, Feature
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.origins import origin_of

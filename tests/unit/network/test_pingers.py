@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError
 from ko_tui.backend.commands.status.pingers import PingCount, nodes_losing_pings
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.model.pingers import CURRENT_SECONDS
+from ko_tui.backend.model.facts.pingers import CURRENT_SECONDS
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.pinger import Isolated, PodUnreached
 from ko_tui.backend.network.nodes.tunnels import WrongTunnelAddress

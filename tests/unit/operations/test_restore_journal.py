@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 
 from ko_tui.backend.access.source import SourceInfo
-from ko_tui.backend.model.state.restore_journal import (
+from ko_tui.backend.model.facts.restore_journal import (
     PUT_BACK,
     RestoreJournal,
     journal_path,
@@ -18,7 +18,7 @@ from ko_tui.backend.model.state.restore_journal import (
     lock_restore,
     save,
 )
-from ko_tui.backend.model.state.restore_progress import next_steps
+from ko_tui.backend.model.facts.restore_progress import next_steps
 from ko_tui.errors import UsageError
 from tests.support.restore_journals import at, journals
 

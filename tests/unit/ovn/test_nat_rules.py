@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import PodRef, ProgramStartError
-from ko_tui.backend.model.state.iptables import read_iptables
+from ko_tui.backend.model.facts.iptables import read_iptables
 from ko_tui.backend.network.gateways.pods import read_nat_rules
 from ko_tui.ovn.linux.netfilter import translating_rule
 from ko_tui.ovn.linux.packet import KernelPacket

@@ -25,10 +25,10 @@ from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model import checks
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError

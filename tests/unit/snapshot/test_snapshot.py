@@ -17,7 +17,7 @@ from ko_tui.backend.access.snapshot.archive import FORMAT, Archive, SnapshotErro
 from ko_tui.backend.access.snapshot.source import SnapshotSource, open_snapshot
 from ko_tui.backend.access.source import PODS, SERVICES, NotInSnapshotError
 from ko_tui.backend.commands.ko.database.backup import backup
-from ko_tui.backend.model.state.daemon_logs import read_daemon_logs
+from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError, UsageError
 from tests.support.recorded_traces import member

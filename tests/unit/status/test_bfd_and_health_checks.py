@@ -13,9 +13,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
-from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
 from tests.support.changed_rows import REAL_FILE
 from tests.support.saved import uncached

@@ -18,14 +18,14 @@ from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.facts.controller import controller_release
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.model.session_state import session_state
-from ko_tui.backend.model.state.clock import cluster_now
-from ko_tui.backend.model.state.controller import controller_release
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.services.lost_endpoints import LostEndpoints

@@ -12,12 +12,12 @@ import pytest
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import ExecResult, NotInSnapshotError, PodRef
 from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.facts.controller_flags import ControllerFlags
+from ko_tui.backend.model.facts.routes import interface_by_routes
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
-from ko_tui.backend.model.state.controller_flags import ControllerFlags
-from ko_tui.backend.model.state.routes import interface_by_routes
 from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.network.services.load_balancer_pods import check_external_address

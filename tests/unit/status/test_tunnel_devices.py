@@ -15,12 +15,12 @@ from ko_tui.backend.commands.drops.query import DropsResult
 from ko_tui.backend.commands.follow.model import PathCapture
 from ko_tui.backend.commands.follow.prediction import predict_reply_loss
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.facts import tunnel_devices
+from ko_tui.backend.model.facts.routes import Link, parse_links
+from ko_tui.backend.model.facts.switch_ports import SwitchPort
+from ko_tui.backend.model.facts.tunnel_devices import broken_device, peers_without_route
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state import tunnel_devices
-from ko_tui.backend.model.state.routes import Link, parse_links
-from ko_tui.backend.model.state.switch_ports import SwitchPort
-from ko_tui.backend.model.state.tunnel_devices import broken_device, peers_without_route
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words

@@ -19,8 +19,8 @@ from ko_tui.backend.access.source import CRDS, VPCS
 from ko_tui.backend.commands.snapshot.save import _to_save
 from ko_tui.backend.commands.what_if.plan import plan_change
 from ko_tui.backend.commands.what_if.trial import AppliedChange
+from ko_tui.backend.model.facts.controller_flags import ControllerFlags
 from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.network.writers.manifests import LEFT_OUT, read_manifests
 from tests.support.recordings import FOLDER, load_recordings
 from tests.support.replay.replay import Step, predict

@@ -17,7 +17,7 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.what_if.trial import kube_ovn_release, prepare_change
 from ko_tui.backend.commands.what_if.writers import WRITERS
-from ko_tui.backend.model.state.manifests import manifest_of
+from ko_tui.backend.model.facts.manifests import manifest_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.writers.manifests import ObjectManifest, read_manifests
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction

@@ -22,10 +22,10 @@ from ko_tui.backend.commands.query import (
 )
 from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
 from ko_tui.backend.model.database_log.log import DatabaseLog
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import NotTraceableError, find_endpoint
 from ko_tui.backend.model.names.syntax import from_dns_name, parse_resource
-from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes import ChangeSet
 from ko_tui.util.arguments import OUTPUT

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from ko_tui.backend.model.state.tunnel_devices import TUNNEL_DEVICE
+from ko_tui.backend.model.facts.tunnel_devices import TUNNEL_DEVICE
 from ko_tui.ovn.output.kernel_statistics import (
     DeviceStatistics,
     parse_conntrack_statistics,

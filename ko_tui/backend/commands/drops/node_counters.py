@@ -18,11 +18,11 @@ from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
 from ko_tui.backend.access.source import Cancel, ForbiddenError, ProgramStartError
 from ko_tui.backend.commands.drops.kernel_counters import failed_tools, parse_kernel_counters
+from ko_tui.backend.model.facts.northd import ovn_version
+from ko_tui.backend.model.facts.routes import parse_links
+from ko_tui.backend.model.facts.tunnel_devices import BrokenDevice, check_tunnel_device, read_links
 from ko_tui.backend.model.flows.openflow import dump_flows
 from ko_tui.backend.model.session_state import session_state
-from ko_tui.backend.model.state.northd import ovn_version
-from ko_tui.backend.model.state.routes import parse_links
-from ko_tui.backend.model.state.tunnel_devices import BrokenDevice, check_tunnel_device, read_links
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.openflow_tables import table_numbers

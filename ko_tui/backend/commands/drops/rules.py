@@ -20,6 +20,9 @@ from ko_tui.backend.commands.drops.node_counters import (
     PORT_SECURITY_ACTIONS,
     TABLE_MISS,
 )
+from ko_tui.backend.model.facts.port_bindings import port_with_key
+from ko_tui.backend.model.facts.static_routes import why_route_unused
+from ko_tui.backend.model.facts.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.model.flows.logical import (
     DatapathInfo,
     cookie_of,
@@ -32,9 +35,6 @@ from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.flows.services import services_by_address
 from ko_tui.backend.model.names.lookup import owner_of_port
 from ko_tui.backend.model.session_state import session_state
-from ko_tui.backend.model.state.port_bindings import port_with_key
-from ko_tui.backend.model.state.static_routes import why_route_unused
-from ko_tui.backend.model.state.switch_ports import BRIDGE, switch_ports
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

@@ -125,7 +125,7 @@ class Explain(Query[ExplainResult], frozen=True):
         from ko_tui.backend.commands.explain.cluster_names import (
             explain_with_names,
         )  # loads the code for clusters
-        from ko_tui.backend.model.state.northd import ovn_version
+        from ko_tui.backend.model.facts.northd import ovn_version
 
         if self._term:
             from ko_tui.backend.commands.explain.terms import explain_term  # loads the catalogues

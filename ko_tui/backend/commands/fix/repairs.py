@@ -23,10 +23,10 @@ from ko_tui.backend.commands.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.commands.what_if.edits import Edit, ObjectPatch
 from ko_tui.backend.commands.what_if.trial import AppliedChange, prepare_change
 from ko_tui.backend.commands.what_if.validation import ObjectRefusedError
+from ko_tui.backend.model.facts.manifests import manifest_of
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import find_destination, find_source
-from ko_tui.backend.model.state.manifests import manifest_of
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.writers.manifests import LEFT_OUT, ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.network.writers.notes import install_notes
 from ko_tui.backend.paths.diagnosis.cause import Blocker

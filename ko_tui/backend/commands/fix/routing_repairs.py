@@ -18,7 +18,7 @@ from ko_tui.backend.access.objects import KubeObject, Spec
 from ko_tui.backend.commands.fix.failed_connection import FailedConnection
 from ko_tui.backend.commands.what_if.edits import Edit, create_object, edit_spec
 from ko_tui.backend.commands.whois.query import whois
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.network.writers.subnet_gateways import ready_gateway_nodes
 from ko_tui.backend.paths.reach.network_state import Traffic
 from ko_tui.ovn.addresses import host_cidr, in_networks, ip_field, merge_lists, parse_networks

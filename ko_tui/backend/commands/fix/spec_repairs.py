@@ -10,8 +10,8 @@ from ko_tui.backend.access.kinds.services import EndpointSlice, Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject, Spec
 from ko_tui.backend.access.source import PODS, NotInSnapshotError
+from ko_tui.backend.model.facts.static_routes import NODE_PRIORITY
 from ko_tui.backend.model.names.kinds import list_optional
-from ko_tui.backend.model.state.static_routes import NODE_PRIORITY
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.policies.workloads import port_numbers
 from ko_tui.backend.network.services.backends import (

@@ -24,8 +24,8 @@ from ko_tui.backend.commands.follow.ports import hook_into_switch
 from ko_tui.backend.commands.follow.qos import explain_tc_drops
 from ko_tui.backend.commands.follow.segments import STALLED_AFTER, capture_tolerance, repeated_data
 from ko_tui.backend.commands.follow.traffic_control import Direction, Hook, TcDrops, find_drops
+from ko_tui.backend.model.facts.routes import parse_links
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.ovn.packet import Protocol
 
 _VLAN_TAG_BYTES = 4  # by which a veth lets a packet exceed its MTU (is_skb_forwardable in Linux 6.1)

@@ -18,10 +18,10 @@ from ko_tui.backend.access.source import ProgramStartError
 from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.model import PathCapture
 from ko_tui.backend.commands.follow.unchecked import nftables_not_checked, report_unchecked
+from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, IPTABLES_TABLES, read_iptables
+from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.session_state import state_since_refresh
-from ko_tui.backend.model.state.iptables import FILTERING_TABLES, IPTABLES_TABLES, read_iptables
-from ko_tui.backend.model.state.routes import in_netns
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.util.regex import regex

@@ -13,8 +13,8 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.commands.follow.model import cause
 from ko_tui.backend.commands.follow.unchecked import failed_read, report_unchecked
+from ko_tui.backend.model.facts.routes import KernelRoute, in_netns, route_to
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.state.routes import KernelRoute, in_netns, route_to
 from ko_tui.errors import KoError
 from ko_tui.ovn.linux.listings import Neighbour, find_neighbour
 

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.commands.follow.firewall import read_rules
 from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.unchecked import report_unchecked
-from ko_tui.backend.model.state.routes import in_netns
+from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.kernel_statistics import parse_protocol_statistics, parse_qdiscs
 from ko_tui.util.regex import regex

@@ -28,11 +28,11 @@ from ko_tui.backend.commands.follow.kernel_counters import (
 )
 from ko_tui.backend.commands.follow.model import ENOUGH_PER_ENDPOINT, CapturePoint, PathCapture, cause
 from ko_tui.backend.commands.follow.unchecked import collecting_unchecked, failed_read, report_unchecked
+from ko_tui.backend.model.facts.chassis import tunnel_address
+from ko_tui.backend.model.facts.routes import parse_links
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packets.errors import NoInterface
 from ko_tui.backend.model.packets.targets import find_capture_target
-from ko_tui.backend.model.state.chassis import tunnel_address
-from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.kernel_statistics import parse_qdiscs
 from ko_tui.ovn.packet import Protocol

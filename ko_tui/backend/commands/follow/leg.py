@@ -18,8 +18,8 @@ from ko_tui.backend.commands.follow.segments import is_stalled
 from ko_tui.backend.commands.follow.stale_mac import check_reply_mac
 from ko_tui.backend.commands.follow.switch import explain_switch_loss
 from ko_tui.backend.commands.follow.tunnel.causes import check_tunnel_device, explain_tunnel_loss
+from ko_tui.backend.model.facts.chassis import tunnel_address
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.state.chassis import tunnel_address
 from ko_tui.backend.network.nodes.daemons import SwitchSilent
 from ko_tui.backend.paths.diagnosis.next_steps import gateway_node
 

@@ -10,8 +10,8 @@ from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
 from ko_tui.backend.commands.follow.model import PathCapture, cause
 from ko_tui.backend.commands.follow.unchecked import report_unchecked
+from ko_tui.backend.model.facts.routes import parse_links
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.state.routes import parse_links
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.errors import KoError
 from ko_tui.ovn.packet import Packet, Protocol, with_port

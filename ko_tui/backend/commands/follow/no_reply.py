@@ -13,9 +13,9 @@ from ko_tui.backend.commands.follow.model import ENOUGH, PLACEHOLDER_MAC, PathCa
 from ko_tui.backend.commands.follow.netns_checks import check_receiver_settings, check_sender_netns
 from ko_tui.backend.commands.follow.prediction import FROM_TRACE, predict_drop
 from ko_tui.backend.commands.follow.segments import capture_tolerance
+from ko_tui.backend.model.facts.services import host_of
+from ko_tui.backend.model.facts.switch_ports import BRIDGE
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.state.services import host_of
-from ko_tui.backend.model.state.switch_ports import BRIDGE
 from ko_tui.backend.network.objects.readiness import NatUnready
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES

@@ -19,11 +19,11 @@ from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
 from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.commands.follow.points import nodes_to_watch
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.nodes import in_userspace
-from ko_tui.backend.model.state.chassis import tunnel_types
-from ko_tui.backend.model.state.routes import Link, parse_links
-from ko_tui.backend.model.state.switch_ports import switch_ports
-from ko_tui.backend.model.state.tunnel_devices import TUNNEL_DEVICES
+from ko_tui.backend.model.facts.chassis import tunnel_types
+from ko_tui.backend.model.facts.nodes import in_userspace
+from ko_tui.backend.model.facts.routes import Link, parse_links
+from ko_tui.backend.model.facts.switch_ports import switch_ports
+from ko_tui.backend.model.facts.tunnel_devices import TUNNEL_DEVICES
 from ko_tui.backend.network.nodes.daemons import SwitchSilent
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

@@ -35,8 +35,8 @@ from ko_tui.backend.commands.follow.switch import check_duplicate_port
 from ko_tui.backend.commands.follow.unchecked import collecting_unchecked, relevant_unread
 from ko_tui.backend.commands.temporary.run import require_write_access
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.facts.chassis import node_names
 from ko_tui.backend.model.finding import Finding, OnText, quiet
-from ko_tui.backend.model.state.chassis import node_names
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.run import run_trace

@@ -9,11 +9,11 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
 from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.chassis import node_names
+from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.facts.services import host_of
+from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.model.packets.targets import find_capture_target
-from ko_tui.backend.model.ports import known_bindings
-from ko_tui.backend.model.state.chassis import node_names
-from ko_tui.backend.model.state.services import host_of
-from ko_tui.backend.model.state.switch_ports import switch_ports
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import gateway_behind, interface_to
 from ko_tui.backend.paths.trace.model import TraceResult

@@ -9,8 +9,8 @@ from ko_tui.backend.commands.follow.model import CapturePoint, Leg, PathCapture,
 from ko_tui.backend.commands.follow.qos import explain_tc_drops
 from ko_tui.backend.commands.follow.segments import is_stalled
 from ko_tui.backend.commands.follow.traffic_control import CONGESTION_QDISCS, Hook, TcDrops, find_drops
+from ko_tui.backend.model.facts.routes import Link
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.state.routes import Link
 from ko_tui.ovn.packet import Protocol
 
 _DATAPATH = "ovs-system"  # the master of each veth in the kernel datapath

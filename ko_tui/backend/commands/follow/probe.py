@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.commands.follow.model import ENOUGH, ObservedPacket, PathCapture
+from ko_tui.backend.model.facts.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.model.packets.decode import decode
 from ko_tui.backend.model.packets.pcap import LINKTYPE_ETHERNET, CapturedPacket
-from ko_tui.backend.model.state.switch_ports import BRIDGE, switch_ports
 from ko_tui.ovn.frame import frame
 
 _SMALL_PACKETS = ENOUGH - 5  # the others have the size of the MTU

@@ -9,8 +9,8 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import NODES, PODS
 from ko_tui.backend.commands.follow.model import CapturePoint, cause
 from ko_tui.backend.commands.follow.traffic_control import TcDrops
+from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.state.switch_ports import interface_of
 from ko_tui.errors import KoError
 
 # Qdisc -> the annotations by which Kube-OVN creates it on a port (pkg/ovs/ovs-vsctl_linux.go, 1.15).

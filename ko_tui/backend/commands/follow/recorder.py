@@ -18,11 +18,11 @@ from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.follow.byte_ranges import with_pieces
 from ko_tui.backend.commands.follow.model import ObservedPacket
 from ko_tui.backend.commands.follow.nodes import Tap, WatchedNodes
+from ko_tui.backend.model.facts.chassis import node_of_tunnel
 from ko_tui.backend.model.packets.capture import CaptureRequest, run_tcpdump, tcpdump_command
 from ko_tui.backend.model.packets.decode import DecodedPacket, GeneveHeader, PacketId, decode
 from ko_tui.backend.model.packets.pcap import LINKTYPE_LINUX_SLL2, CapturedPacket
 from ko_tui.backend.model.packets.targets import CaptureTarget
-from ko_tui.backend.model.state.chassis import node_of_tunnel
 from ko_tui.errors import KoError
 
 MAX_PACKETS = 2000  # for each tap

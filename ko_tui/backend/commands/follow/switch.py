@@ -15,9 +15,9 @@ from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
 from ko_tui.backend.commands.follow.model import MIN_MTU, CapturePoint, Leg, PathCapture, cause
 from ko_tui.backend.commands.follow.ports import check_diverting_filters
 from ko_tui.backend.commands.follow.prediction import find_openflow_difference
+from ko_tui.backend.model.facts.chassis import tunnel_address
+from ko_tui.backend.model.facts.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.state.chassis import tunnel_address
-from ko_tui.backend.model.state.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.network.nodes.daemons import Disconnected
 from ko_tui.backend.paths.diagnosis.kube_ovn_policies import acl_match
 from ko_tui.ovn.packet import Protocol

@@ -10,7 +10,9 @@ from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.doubts import doubts
-from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.fact import derived
+from ko_tui.backend.model.facts.nat import gateway_node
+from ko_tui.backend.model.facts.ports import all_bindings, binding, known_bindings
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import (
     add_unread,
@@ -19,9 +21,7 @@ from ko_tui.backend.model.findings import (
 )
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nat import gateway_node
 from ko_tui.backend.model.object_subject import ObjectAudit
-from ko_tui.backend.model.ports import all_bindings, binding, known_bindings
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.control_plane.invalid_rows import InvalidAddress

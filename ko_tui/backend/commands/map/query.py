@@ -28,12 +28,12 @@ from ko_tui.backend.commands.map.problems import (
 )
 from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.backend.model.budget import Budget
-from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.fact import derived
+from ko_tui.backend.model.facts.chassis import node_names
+from ko_tui.backend.model.facts.ports import all_endpoints
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.ports import all_endpoints
 from ko_tui.backend.model.slow_reads import list_in_parallel
-from ko_tui.backend.model.state.chassis import node_names
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.subnets.vpcs import MAX_OVERLAPS_NAMED, overlapping_vpcs
 from ko_tui.i18n import abbreviate, plural, tr

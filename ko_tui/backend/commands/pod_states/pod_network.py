@@ -28,14 +28,14 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.nodes import bridge
+from ko_tui.backend.model.facts.pod_events import last_kubelet_event, waits_for_kubelet
+from ko_tui.backend.model.facts.pod_messages import ComponentMessages, log_tail
+from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.finding import Finding, Report, Severity, plain_facts
 from ko_tui.backend.model.findings import PodFinding, finding_of, in_brief, pod_finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import bridge
-from ko_tui.backend.model.pods import INSIDE_PODS
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.pod_events import last_kubelet_event, waits_for_kubelet
-from ko_tui.backend.model.state.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.daemons import DatabaseUnreachable

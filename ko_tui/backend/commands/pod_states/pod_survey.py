@@ -39,8 +39,8 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.crashes import Crash, collecting_crashes, run_check
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.facts.ports import BINDINGS
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.ports import BINDINGS
 from ko_tui.backend.model.simulator import is_followed
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.ports.rows import Missing

@@ -17,10 +17,10 @@ from ko_tui.backend.commands.status.model import CONNECTIONS
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.doubts import STALE
+from ko_tui.backend.model.facts.nodes import OPEN_VSWITCH
+from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.finding import RANK, Finding, Severity
 from ko_tui.backend.model.findings import cluster_findings, finding_of, in_brief, is_of_problem, pod_finding
-from ko_tui.backend.model.nodes import OPEN_VSWITCH
-from ko_tui.backend.model.pods import INSIDE_PODS
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.unread import UnreadError

@@ -9,8 +9,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import PODS
+from ko_tui.backend.model.facts.policies import describe_subnet_rules, namespace_labels
 from ko_tui.backend.model.names.kinds import list_optional
-from ko_tui.backend.model.state.policies import describe_subnet_rules, namespace_labels
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import summarize_rules

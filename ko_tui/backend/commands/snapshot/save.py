@@ -75,14 +75,14 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.database_log.files import content_argv, fetch_log, prefer_longest_log, size_argv
+from ko_tui.backend.model.facts.controller import controller_container
+from ko_tui.backend.model.facts.controller_flags import arguments_to_save
+from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
+from ko_tui.backend.model.facts.members import describe_unreached
+from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.flows.openflow import DUMP_FLOWS, DUMP_GROUPS, DUMP_SECONDS
 from ko_tui.backend.model.names.kinds import CUSTOM_GROUPS, LAST_APPLIED
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.model.state.controller import controller_container
-from ko_tui.backend.model.state.controller_flags import arguments_to_save
-from ko_tui.backend.model.state.daemon_logs import read_daemon_logs
-from ko_tui.backend.model.state.members import describe_unreached
-from ko_tui.backend.model.state.switch_ports import LIST_INTERFACES
 from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.network.gateways.pods import record_gateways
 from ko_tui.backend.network.subnets.manifests import applied_subnets

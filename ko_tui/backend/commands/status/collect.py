@@ -46,10 +46,10 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.facts.nodes import all_node_names
+from ko_tui.backend.model.facts.pods import entered_pods
 from ko_tui.backend.model.finding import Severity, causes_first
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import all_node_names
-from ko_tui.backend.model.pods import entered_pods
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import RaftProblem
 from ko_tui.backend.network.control_plane.summary import summarize_plane

@@ -10,8 +10,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.replicas.replica import Replica
+from ko_tui.backend.model.facts.port_bindings import forget_bindings
 from ko_tui.backend.model.session_state import session_state
-from ko_tui.backend.model.state.port_bindings import forget_bindings
 
 
 class _LastStatus(Struct):

@@ -14,13 +14,13 @@ from ko_tui.backend.model.crashes import (
     Crash,
 )
 from ko_tui.backend.model.doubts import STALE
+from ko_tui.backend.model.facts.members import describe_unreached
+from ko_tui.backend.model.facts.nodes import CONNECTED
+from ko_tui.backend.model.facts.pinger_output import ProbeKind
 from ko_tui.backend.model.finding import NOTES, RANK, Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import join_first
-from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
-from ko_tui.backend.model.state.members import describe_unreached
-from ko_tui.backend.model.state.pinger_output import ProbeKind
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import Untranslated
 from ko_tui.backend.network.difference import Difference, differences_in

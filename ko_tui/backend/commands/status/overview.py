@@ -19,11 +19,11 @@ from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.log import DatabaseLog, unread_seconds
-from ko_tui.backend.model.nodes import CONTROLLER_STATUS, COUNT_FLOWS
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.facts.members import member_commands
+from ko_tui.backend.model.facts.nodes import CONTROLLER_STATUS, COUNT_FLOWS
+from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.session_state import session_state, share_status, shared_status
-from ko_tui.backend.model.state.clock import cluster_now
-from ko_tui.backend.model.state.members import member_commands
-from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
 from ko_tui.ovn.ovsdb.database import Database
 

@@ -9,9 +9,9 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.facts.pinger_output import ProbeKind
+from ko_tui.backend.model.facts.pingers import IN_CLUSTER, PingerResults, pinger_results, read_pinger
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.pingers import IN_CLUSTER, PingerResults, pinger_results, read_pinger
-from ko_tui.backend.model.state.pinger_output import ProbeKind
 from ko_tui.backend.model.unread import read_or
 
 

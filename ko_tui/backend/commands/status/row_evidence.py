@@ -12,10 +12,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import EVENTS
+from ko_tui.backend.model.facts.pod_events import last_network_event
+from ko_tui.backend.model.facts.pod_messages import controller_errors, is_failed_attempt
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.session_state import Explanations, state_since_refresh
-from ko_tui.backend.model.state.pod_events import last_network_event
-from ko_tui.backend.model.state.pod_messages import controller_errors, is_failed_attempt
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.difference import Difference, northbound_history
 from ko_tui.backend.network.objects.subject import kubectl_command

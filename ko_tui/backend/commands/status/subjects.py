@@ -24,9 +24,7 @@ from ko_tui.backend.commands.status.model import (
 )
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
-from ko_tui.backend.model.model import NORTHBOUND, Model
-from ko_tui.backend.model.names.lookup import inventory_on
-from ko_tui.backend.model.nodes import (
+from ko_tui.backend.model.facts.nodes import (
     OPEN_VSWITCH,
     NoResponse,
     all_node_names,
@@ -36,8 +34,10 @@ from ko_tui.backend.model.nodes import (
     flow_count,
     ovs_pod_name,
 )
-from ko_tui.backend.model.pods import INSIDE_PODS
-from ko_tui.backend.model.ports import all_bindings
+from ko_tui.backend.model.facts.pods import INSIDE_PODS
+from ko_tui.backend.model.facts.ports import all_bindings
+from ko_tui.backend.model.model import NORTHBOUND, Model
+from ko_tui.backend.model.names.lookup import inventory_on
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowSubject, uncompared
 from ko_tui.backend.model.unread import UnreadError

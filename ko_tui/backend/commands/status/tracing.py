@@ -28,12 +28,12 @@ from ko_tui.backend.model.crashes import (
     collecting_crashes,
     run_check,
 )
+from ko_tui.backend.model.facts.controller import controller_flags
+from ko_tui.backend.model.facts.controller_flags import disabling_flag
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.node_limit import MAX_NODES
-from ko_tui.backend.model.state.controller import controller_flags
-from ko_tui.backend.model.state.controller_flags import disabling_flag
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.paths.reach.intent import is_blocked_by_policy

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.what_if.api_rules import check_service_ports
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.policies.rows import why_ignored
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField

@@ -15,10 +15,10 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, NotFoundError
+from ko_tui.backend.model.facts.controller import controller_flags
+from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import known_objects
-from ko_tui.backend.model.state.controller import controller_flags
-from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.network_policies import FIRST_RELEASE_WITHOUT_CLUSTER_IPS

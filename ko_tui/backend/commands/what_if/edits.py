@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.model.facts.manifests import as_yaml, manifest_of
 from ko_tui.backend.model.names.kinds import LAST_APPLIED, PORT_SETTINGS
-from ko_tui.backend.model.state.manifests import as_yaml, manifest_of
 from ko_tui.backend.paths.diagnosis.cause import Blocker
 
 _OWNER_KEYS = {

@@ -17,8 +17,8 @@ from ko_tui.backend.commands.what_if.policies import (
     subject_labels,
     workloads_of,
 )
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DIRECTIONS, TrafficDirection
 from ko_tui.backend.network.policies.network_policies import (
     ENFORCEMENT_ANNOTATION,

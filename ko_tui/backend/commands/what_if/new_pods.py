@@ -24,9 +24,9 @@ from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.backend.access.source import NAMESPACES, SUBNETS, VPCS
 from ko_tui.backend.commands.what_if.pods import NETWORKS_ANNOTATION, NODE_SETTINGS
+from ko_tui.backend.model.facts.controller import controller_flags, controller_release
 from ko_tui.backend.model.names.kinds import PORT_SETTINGS, list_optional
 from ko_tui.backend.model.releases import NEWEST_RELEASE
-from ko_tui.backend.model.state.controller import controller_flags, controller_release
 from ko_tui.backend.network.subnets.refusals.families import (
     FIRST_RELEASE_WITH_FAMILIES,
     in_requested_family,

@@ -25,9 +25,9 @@ from ko_tui.backend.commands.what_if.validation import (
     validate,
 )
 from ko_tui.backend.commands.what_if.writers import WRITERS
+from ko_tui.backend.model.facts.controller import controller_flags, use_flags
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import join_first, unread_finding
-from ko_tui.backend.model.state.controller import controller_flags, use_flags
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.network.writers.manifests import (

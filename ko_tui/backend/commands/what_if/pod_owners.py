@@ -17,7 +17,7 @@ from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import NODES, PODS, NotFoundError
 from ko_tui.backend.commands.what_if.new_pods import PodRequest
-from ko_tui.backend.model.state.daemon_placement import tolerates
+from ko_tui.backend.model.facts.daemon_placement import tolerates
 from ko_tui.backend.network.writers.manifests import ObjectManifest, cannot_apply
 
 _Fields = Mapping[str, Any]

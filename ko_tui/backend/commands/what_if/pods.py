@@ -14,8 +14,8 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NODES, SUBNETS
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.names.kinds import PORT_SETTINGS
-from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.policies.node_acls import node_port_group
 from ko_tui.backend.network.policies.security_groups import DEFAULT_GROUP, MEMBER_PREFIX
 from ko_tui.backend.network.policies.workloads import ovn_nics

@@ -6,10 +6,10 @@ from collections.abc import Callable, Set
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.shared_facts import object_fact
-from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.acls import DIRECTIONS
 from ko_tui.backend.network.policies.decoding import decode_policy

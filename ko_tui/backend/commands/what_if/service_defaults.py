@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.model.state.controller import service_ranges
+from ko_tui.backend.model.facts.controller import service_ranges
 from ko_tui.backend.network.writers.ipam import chosen_address_note, lowest_free_address, objects_of
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.network.writers.manifests import ObjectManifest

@@ -16,8 +16,8 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.access.kinds.vpcs import Vpc
-from ko_tui.backend.model.state.controller import controller_flags
-from ko_tui.backend.model.state.controller_flags import ControllerFlags
+from ko_tui.backend.model.facts.controller import controller_flags
+from ko_tui.backend.model.facts.controller_flags import ControllerFlags
 from ko_tui.backend.network.writers.ipam import (
     allocate,
     check_in_subnet,

@@ -22,9 +22,9 @@ from ko_tui.backend.commands.what_if.own_flows import (
 )
 from ko_tui.backend.commands.what_if.plan import ChangePlan, plan_change
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.facts.controller import controller_release
+from ko_tui.backend.model.facts.northd import northd_version
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.state.controller import controller_release
-from ko_tui.backend.model.state.northd import northd_version
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.notes import install_notes
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare

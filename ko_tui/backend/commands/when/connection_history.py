@@ -22,11 +22,11 @@ from ko_tui.backend.commands.when.target_ports import container_ports, target_po
 from ko_tui.backend.model.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.model.database_log.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS
+from ko_tui.backend.model.facts.controller import service_ranges
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS
-from ko_tui.backend.model.state.controller import service_ranges
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.ports.binding import Reserved
 from ko_tui.backend.network.services.proxy import service_proxy
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD

@@ -24,8 +24,8 @@ from ko_tui.backend.commands.when.connection_history import (
     StateChange,
     connection_history,
 )
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time

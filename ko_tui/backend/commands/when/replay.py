@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.database_log.past_state import cluster_with_databases
+from ko_tui.backend.model.facts.port_bindings import PortBinding
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.simulator import use_simulator
-from ko_tui.backend.model.state.port_bindings import PortBinding
 from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.errors import KoError
 from ko_tui.ovn.packet import split_port

@@ -10,8 +10,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint, pod_endpoints
 from ko_tui.backend.access.cluster.inventory import Inventory, list_inventory
 from ko_tui.backend.access.source import PODS, Cancel, RequestCancelledError
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.lookup import endpoint_of_port
-from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.errors import KoError
 from ko_tui.ovn.packet import MAC
 

@@ -22,8 +22,8 @@ from ko_tui.backend.access.kinds.services import ServiceCIDR, rule_of_service
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import Cancel, NotFoundError, NotInSnapshotError
+from ko_tui.backend.model.facts.controller import predates
 from ko_tui.backend.model.shared_facts import survey_fact
-from ko_tui.backend.model.state.controller import predates
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules

@@ -29,11 +29,11 @@ from ko_tui.backend.commands.whois.owners import (
     object_owner,
     read_index,
 )
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_subject
 from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of, parse_resource, split_destination
-from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr

@@ -24,11 +24,11 @@ from ko_tui.backend.commands.why.pod_peers import with_filtered_senders, with_ta
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.facts.nat import gateway_node, translations
+from ko_tui.backend.model.facts.pods import entered_pods
+from ko_tui.backend.model.facts.ports import nic_of_port
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import inventory_on
-from ko_tui.backend.model.nat import gateway_node, translations
-from ko_tui.backend.model.pods import entered_pods
-from ko_tui.backend.model.ports import nic_of_port
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.routes import LogicalRouter

@@ -6,9 +6,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.why.pod_peers import with_target_backends
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.names.lookup import inventory_on
 from ko_tui.backend.model.slow_reads import list_in_parallel
-from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.ovn.row_names import POLICY_ID_KEYS
 

@@ -47,6 +47,7 @@ from ko_tui.backend.model.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
 from ko_tui.backend.model.findings import add_unread, cluster_findings, finding_of, noting_unread
 from ko_tui.backend.model.model import Model
@@ -59,7 +60,6 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
-from ko_tui.backend.model.pods import INSIDE_PODS
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged

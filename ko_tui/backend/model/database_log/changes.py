@@ -22,10 +22,10 @@ from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.access.source import NAMESPACES, PODS, Cancel
 from ko_tui.backend.model.database_log.log import PROPAGATION_SECONDS, DatabaseLog, read_database_log
 from ko_tui.backend.model.database_log.times import parse_time
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.model.names.syntax import kind_of, parse_resource, split_destination
-from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import split_list

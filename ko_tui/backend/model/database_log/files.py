@@ -16,7 +16,7 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName, database_path
 from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel, NotInSnapshotError, PodRef
-from ko_tui.backend.model.state.members import probe_members
+from ko_tui.backend.model.facts.members import probe_members
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
 

@@ -18,7 +18,7 @@ from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName, datab
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.database_log.consistency import is_far_from_saved
 from ko_tui.backend.model.database_log.files import NoHistory, fetch_log, log_cache_key, prefer_longest_log
-from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.northbound import HINT_LENGTH

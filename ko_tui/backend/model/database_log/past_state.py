@@ -11,7 +11,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.database_log.files import NoHistory
 from ko_tui.backend.model.database_log.log import read_database_logs, use_log
 from ko_tui.backend.model.database_log.times import parse_time
-from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database

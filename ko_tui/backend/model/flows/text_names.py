@@ -9,11 +9,11 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.facts.northd import northd_version
 from ko_tui.backend.model.flows.logical import cookie_of, datapaths, flow_rows
 from ko_tui.backend.model.flows.owners import OWNER_AGE, NorthboundRows, flow_objects
 from ko_tui.backend.model.names.port_group_owners import policy_port_groups
 from ko_tui.backend.model.names.trace_names import trace_names
-from ko_tui.backend.model.state.northd import northd_version
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label

@@ -25,6 +25,8 @@ from ko_tui.backend.access.source import (
     Resource,
     UnknownNameError,
 )
+from ko_tui.backend.model.facts.controller import service_ranges
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.name_suggestions import node_not_found, suggest_service
 from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.pod_lookup import (
@@ -37,8 +39,6 @@ from ko_tui.backend.model.names.pod_lookup import (
 )
 from ko_tui.backend.model.names.syntax import ResourceName, from_dns_name, parse_pod_hostname, parse_resource
 from ko_tui.backend.model.names.trace_names import object_of, trace_names, with_lookups
-from ko_tui.backend.model.state.controller import service_ranges
-from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr

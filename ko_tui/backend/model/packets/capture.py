@@ -15,12 +15,12 @@ from ko_tui.backend.access.cluster.long_running import LongCommand, describe_fai
 from ko_tui.backend.access.cluster.pods import rbac_command
 from ko_tui.backend.access.cluster.runner import kubectl_line
 from ko_tui.backend.access.source import Cancel, ForbiddenError, PodRef
+from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.model.packets.decode import EndpointPacket, decode
 from ko_tui.backend.model.packets.errors import CaptureFailed
 from ko_tui.backend.model.packets.pcap import MAX_PACKET, CapturedPacket, NotPcap, PcapStream
 from ko_tui.backend.model.packets.pcap_file import PcapFile
 from ko_tui.backend.model.packets.targets import CaptureTarget, find_capture_target
-from ko_tui.backend.model.state.routes import in_netns
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex

@@ -9,8 +9,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.guard.tables import INTERFACE
 from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.model.packets.errors import NoInterface
-from ko_tui.backend.model.state.switch_ports import interface_of
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row

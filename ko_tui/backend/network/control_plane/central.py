@@ -18,11 +18,11 @@ from ko_tui.backend.access.source import (
     advice_for_inconclusive,
     is_inconclusive,
 )
-from ko_tui.backend.model.central import query_daemons
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.central import query_daemons
+from ko_tui.backend.model.facts.members import RaftMember, members_in
+from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.members import RaftMember, members_in
-from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.raft_state import accepts_writes
 from ko_tui.errors import KoError

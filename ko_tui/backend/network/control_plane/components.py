@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 
 from ko_tui.backend.access.cluster.pods import CENTRAL
+from ko_tui.backend.model.facts.nodes import unready_nodes
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import unready_nodes
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace, known_members

@@ -16,18 +16,18 @@ from ko_tui.backend.access.cluster.pods import CONTROLLER
 from ko_tui.backend.access.kinds.workloads import Lease
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.access.source import LEASES, NotFoundError
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import (
+    STARTUP_SECONDS,
+    scheduled_seconds,
+    seconds_since,
+)
+from ko_tui.backend.model.facts.pod_events import last_network_event, needs_address, pending_pods
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.session_state import session_state
-from ko_tui.backend.model.state.clock import (
-    STARTUP_SECONDS,
-    scheduled_seconds,
-    seconds_since,
-)
-from ko_tui.backend.model.state.pod_events import last_network_event, needs_address, pending_pods
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import are_unknown

@@ -21,13 +21,13 @@ from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import EVENTS, ForbiddenError, PodRef
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
+from ko_tui.backend.model.facts.daemon_logs import TAIL
+from ko_tui.backend.model.facts.nodes import unready_nodes
+from ko_tui.backend.model.facts.pod_events import pending_pods
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import unready_nodes
 from ko_tui.backend.model.session_state import session_state
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
-from ko_tui.backend.model.state.daemon_logs import TAIL
-from ko_tui.backend.model.state.pod_events import pending_pods
 from ko_tui.backend.network.control_plane.workloads import all_components, component_pods
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

@@ -7,7 +7,7 @@ from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import NotInSnapshotError
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.findings import summarize
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem

@@ -18,11 +18,11 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     NotInSnapshotError,
 )
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds
+from ko_tui.backend.model.facts.daemon_placement import placement_obstacles
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds
-from ko_tui.backend.model.state.daemon_placement import placement_obstacles
 from ko_tui.backend.network.control_plane.placement import OmitsNode, needs_pods
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy

@@ -10,11 +10,11 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.pods import LEADER_SERVICES
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.source import ENDPOINT_SLICES
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import (
     central_namespace,

@@ -12,13 +12,13 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.workloads import DaemonSet
 from ko_tui.backend.access.source import DAEMONSETS, NODES
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since
+from ko_tui.backend.model.facts.daemon_placement import placement_obstacles
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first, summarize
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS, seconds_since
-from ko_tui.backend.model.state.daemon_placement import placement_obstacles
 from ko_tui.backend.network.control_plane.outage import follows_from_daemon
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.subject import Components

@@ -6,9 +6,9 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import Self
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
+from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import known_members, raft_members
 from ko_tui.backend.network.control_plane.raft_state import joined, leads, reported_leader

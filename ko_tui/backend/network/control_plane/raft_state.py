@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
-from ko_tui.backend.model.state.members import RaftMember
+from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.i18n import N_
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
 

@@ -8,9 +8,9 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.model.central import logical_flow_count, mac_binding_count
+from ko_tui.backend.model.facts.central import logical_flow_count, mac_binding_count
+from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane import (  # noqa: F401 (registers the checks)
     components,

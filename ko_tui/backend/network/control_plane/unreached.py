@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.source import NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.model.budget import Budget
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.nodes import NoResponse, bridge, controller_status, flow_count, unready_nodes
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import NoResponse, bridge, controller_status, flow_count, unready_nodes
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_or

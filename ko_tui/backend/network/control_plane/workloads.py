@@ -22,9 +22,9 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     Resource,
 )
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.rollout_state import rollout_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.i18n import join, tr
 

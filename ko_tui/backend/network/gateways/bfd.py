@@ -12,14 +12,14 @@ from typing import Self
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import NotInSnapshotError
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.nodes import TIMEOUT, chassis_table, node_fact
+from ko_tui.backend.model.facts.port_bindings import PortBinding
+from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import TIMEOUT, chassis_table, node_fact
-from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.rows import read_rows
-from ko_tui.backend.model.state.port_bindings import PortBinding
 from ko_tui.backend.model.unread import SkippedError
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks, parse_network

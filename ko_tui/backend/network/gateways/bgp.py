@@ -15,9 +15,9 @@ from ko_tui.backend.access.cluster.runner import kubectl_line
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS, PodRef
 from ko_tui.backend.model.ages import is_being_applied
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.nodes import TIMEOUT, node_fact
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import TIMEOUT, node_fact
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError

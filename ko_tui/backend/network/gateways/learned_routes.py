@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import ClassVar
 
-from ko_tui.backend.model.facts import derived, fact
+from ko_tui.backend.model.fact import derived, fact
+from ko_tui.backend.model.facts.ports import BINDINGS, all_bindings, binding
+from ko_tui.backend.model.facts.static_routes import OverlappingRoute, overlapping_routes
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import BINDINGS, all_bindings, binding
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.static_routes import OverlappingRoute, overlapping_routes
 from ko_tui.backend.network.gateways.routes import ROUTES, LogicalRouter
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks

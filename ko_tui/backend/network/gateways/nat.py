@@ -13,7 +13,7 @@ from typing import NamedTuple, Self
 from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.ages import is_within
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model

@@ -30,10 +30,10 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError, ProgramStartError
+from ko_tui.backend.model.facts.iptables import read_iptables
+from ko_tui.backend.model.facts.routes import interface_by_routes, parse_links, route_to
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.shared_facts import object_fact, pod_fact
-from ko_tui.backend.model.state.iptables import read_iptables
-from ko_tui.backend.model.state.routes import interface_by_routes, parse_links, route_to
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

@@ -7,15 +7,11 @@ from typing import Self
 
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
-from ko_tui.backend.model.facts import fact
-from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nat import Translation, translations
-from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import binding
-from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.releases import is_recorded
-from ko_tui.backend.model.state.controller import controller_release
-from ko_tui.backend.model.state.static_routes import (
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.controller import controller_release
+from ko_tui.backend.model.facts.nat import Translation, translations
+from ko_tui.backend.model.facts.ports import binding
+from ko_tui.backend.model.facts.static_routes import (
     POD_GATEWAY_PRIORITY,
     LoopingPolicy,
     LoopingRoute,
@@ -24,6 +20,10 @@ from ko_tui.backend.model.state.static_routes import (
     router_rows,
     unused_routes,
 )
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY
 from ko_tui.i18n import N_, tr

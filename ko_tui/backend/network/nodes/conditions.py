@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.base import StatusCondition
+from ko_tui.backend.model.facts.nodes import node_state
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import node_state
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject

@@ -6,9 +6,7 @@ from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.pods import OvsNotReadyError
 from ko_tui.backend.access.source import is_inconclusive
-from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import (
+from ko_tui.backend.model.facts.nodes import (
     CONNECTED,
     NoResponse,
     bridge,
@@ -21,6 +19,8 @@ from ko_tui.backend.model.nodes import (
     last_rejected_flow,
     ovs_pod_name,
 )
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError

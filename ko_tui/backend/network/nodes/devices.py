@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from ko_tui.backend.model.facts.nat import Translation, gateway_node, gateway_translations, translations
+from ko_tui.backend.model.facts.nodes import bridge, bridge_nics, chassis_of, links, node_state
+from ko_tui.backend.model.facts.ports import all_bindings, networks_needed
+from ko_tui.backend.model.facts.routes import devices_by_address
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nat import Translation, gateway_node, gateway_translations, translations
-from ko_tui.backend.model.nodes import bridge, bridge_nics, chassis_of, links, node_state
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import all_bindings, networks_needed
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.routes import devices_by_address
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.i18n import N_

@@ -7,13 +7,13 @@ from functools import partial
 from typing import Self
 
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.facts.nodes import all_node_names, controller_status
+from ko_tui.backend.model.facts.pods import is_out_of_reach
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import all_node_names, controller_status
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.pods import is_out_of_reach
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.stack import Stack
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_

@@ -15,16 +15,16 @@ from ko_tui.backend.access.source import (
     ForbiddenError,
     NotInSnapshotError,
 )
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import cluster_now, seconds_since
+from ko_tui.backend.model.facts.cni_log import cni_messages
+from ko_tui.backend.model.facts.daemon_logs import TAIL, LogLine, read_daemon_logs
+from ko_tui.backend.model.facts.nodes import TIMEOUT, all_node_names, controller_status
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import TIMEOUT, all_node_names, controller_status
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.state.clock import cluster_now, seconds_since
-from ko_tui.backend.model.state.cni_log import cni_messages
-from ko_tui.backend.model.state.daemon_logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import N_, tr

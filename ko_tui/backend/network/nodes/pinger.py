@@ -10,10 +10,10 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.policies import NetworkPolicy
 from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.model.facts.pingers import PingerResults, PingTarget, pinger_results
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.pingers import PingerResults, PingTarget, pinger_results
 from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_, tr

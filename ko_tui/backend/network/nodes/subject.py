@@ -6,14 +6,14 @@ from collections.abc import Iterable
 from functools import partial
 from typing import Self
 
-from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import (
+from ko_tui.backend.model.facts.nodes import (
     all_node_names,
     last_rejected_flow,
     node_reads,
     node_state,
 )
-from ko_tui.backend.model.pingers import pinger_results
+from ko_tui.backend.model.facts.pingers import pinger_results
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.ovn.object_ref import ObjectRef

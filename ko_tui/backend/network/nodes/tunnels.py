@@ -7,10 +7,9 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise, takewhile
 
 from ko_tui.backend.access.kinds.nodes import Node
-from ko_tui.backend.model.facts import derived
-from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import (
+from ko_tui.backend.model.fact import derived
+from ko_tui.backend.model.facts.chassis import Chassis
+from ko_tui.backend.model.facts.nodes import (
     bridge,
     chassis_of,
     chassis_table,
@@ -19,12 +18,13 @@ from ko_tui.backend.model.nodes import (
     ovs_pod_name,
     unrouted_peers,
 )
+from ko_tui.backend.model.facts.routes import devices_by_address
+from ko_tui.backend.model.facts.switch_ports import SwitchPort
+from ko_tui.backend.model.facts.tunnel_devices import BrokenDevice, broken_device, mtu_facts
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.chassis import Chassis
-from ko_tui.backend.model.state.routes import devices_by_address
-from ko_tui.backend.model.state.switch_ports import SwitchPort
-from ko_tui.backend.model.state.tunnel_devices import BrokenDevice, broken_device, mtu_facts
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import parse_address

@@ -13,8 +13,8 @@ from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import EVENTS
 from ko_tui.backend.model.ages import is_within
-from ko_tui.backend.model.events import REPEAT_SECONDS, last_node_warnings, object_warnings
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.events import REPEAT_SECONDS, last_node_warnings, object_warnings
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import UnreadError, read_or

@@ -9,11 +9,11 @@ from ko_tui.backend.access.cluster.pods import CONTROLLER
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import DEPLOYMENTS, NotFoundError
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.controller_flags import FEATURES, SET_FLAG, UNKNOWN_FLAGS, Feature
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.controller_flags import FEATURES, SET_FLAG, UNKNOWN_FLAGS, Feature
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
 from ko_tui.i18n import N_

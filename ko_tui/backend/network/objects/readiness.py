@@ -15,11 +15,11 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet
 from ko_tui.backend.model.ages import is_being_applied
+from ko_tui.backend.model.facts.controller_flags import disabling_flag
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.controller_flags import disabling_flag
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.links import ObjectLink, broken_link, links_of
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem, ObjectStatus, kubectl_command

@@ -8,10 +8,10 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.ages import is_established
+from ko_tui.backend.model.facts.pod_events import awaits_controller
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.pod_events import awaits_controller
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.links import all_targets, broken_link, is_missing, referrers
 from ko_tui.backend.network.objects.readiness import is_unready

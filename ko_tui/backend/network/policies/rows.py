@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.state.controller_flags import ControllerFlags, disabling_flag
+from ko_tui.backend.model.facts.controller_flags import ControllerFlags, disabling_flag
 from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
 from ko_tui.backend.network.policies.policy import Action, PolicyPort
 from ko_tui.i18n import tr

@@ -7,7 +7,7 @@ from functools import partial
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.model.state.policies import namespace_labels
+from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.ovn.object_ref import ObjectRef
 

@@ -13,9 +13,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import NETWORK_POLICIES, PODS
+from ko_tui.backend.model.facts.controller import controller_flags
+from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.shared_facts import object_fact
-from ko_tui.backend.model.state.controller import controller_flags
-from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.policy import Policy
 

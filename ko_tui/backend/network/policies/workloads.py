@@ -16,9 +16,9 @@ from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.fact import derived
+from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.peers import (
     Domains,

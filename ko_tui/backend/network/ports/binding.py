@@ -8,14 +8,14 @@ from contextlib import suppress
 from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.facts.nat import Translation, gateway_translations
+from ko_tui.backend.model.facts.nodes import bridge, chassis_table, ports_on_several_nodes
+from ko_tui.backend.model.facts.port_bindings import PortBinding
+from ko_tui.backend.model.facts.ports import binding, kubelet_failures, unbound_port, vm_status
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nat import Translation, gateway_translations
-from ko_tui.backend.model.nodes import bridge, chassis_table, ports_on_several_nodes
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import binding, kubelet_failures, unbound_port, vm_status
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.port_bindings import PortBinding
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.migration import has_migration_ended

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.pods import (
+from ko_tui.backend.model.facts.pods import (
     assigned_addresses,
     has_own_routes,
     has_route,
@@ -15,8 +13,10 @@ from ko_tui.backend.model.pods import (
     pod_links,
     uses_host_kernel,
 )
+from ko_tui.backend.model.facts.routes import Link, devices_by_address
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.routes import Link, devices_by_address
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks, ip_field, parse_address

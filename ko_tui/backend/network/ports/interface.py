@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ko_tui.backend.model.facts.nodes import bridge
+from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import bridge
-from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.binding import NodeUnbound, is_bound_to

@@ -10,13 +10,13 @@ from typing import ClassVar
 
 from ko_tui.backend.access.kinds.pods import VirtualMachineStatus
 from ko_tui.backend.model.ages import is_being_applied, is_within
+from ko_tui.backend.model.facts.nat import floating_ips
+from ko_tui.backend.model.facts.port_bindings import PortBinding
+from ko_tui.backend.model.facts.ports import binding, vm_status
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nat import floating_ips
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import binding, vm_status
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.port_bindings import PortBinding
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_

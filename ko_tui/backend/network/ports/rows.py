@@ -4,9 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ko_tui.backend.model.facts.ports import (
+    ROUTER_PORTS,
+    SWITCH_PORTS,
+    address_conflicts,
+    binding,
+    disabled_ports,
+)
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import ROUTER_PORTS, SWITCH_PORTS, address_conflicts, binding, disabled_ports
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem

@@ -10,13 +10,19 @@ from typing import ClassVar, Self
 
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
+from ko_tui.backend.model.facts.pods import lacks_default_route, may_enter, pod_links
+from ko_tui.backend.model.facts.ports import (
+    ROUTER_PORTS,
+    all_bindings,
+    all_endpoints,
+    current_nic,
+    disabled_ports,
+)
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.pods import lacks_default_route, may_enter, pod_links
-from ko_tui.backend.model.ports import ROUTER_PORTS, all_bindings, all_endpoints, current_nic, disabled_ports
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_

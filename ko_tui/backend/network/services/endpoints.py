@@ -13,11 +13,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import ENDPOINT_SLICES
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import pods_of
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.shared_facts import question_fact
-from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.services.backends import (
     SERVICE_NAME_LABEL,
     Backend,

@@ -10,15 +10,15 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, service_endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import PODS, SERVICES, NotFoundError
-from ko_tui.backend.model.facts import derived, fact
+from ko_tui.backend.model.fact import derived, fact
+from ko_tui.backend.model.facts.clock import seconds_since
+from ko_tui.backend.model.facts.northd import northd_release
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.rows import northbound_rows, read_rows
-from ko_tui.backend.model.state.clock import seconds_since
-from ko_tui.backend.model.state.northd import northd_release
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints
 from ko_tui.i18n import N_
 from ko_tui.ovn.ovsdb.rows import Row, many

@@ -13,12 +13,12 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since
+from ko_tui.backend.model.facts.pod_messages import controller_errors
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS, seconds_since
-from ko_tui.backend.model.state.pod_messages import controller_errors
 from ko_tui.i18n import N_, join, tr
 
 _PROVIDER = "ovn.kubernetes.io/attachmentprovider"

@@ -18,16 +18,16 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.model.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.model.database_log.log import read_database_log
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, cluster_now
+from ko_tui.backend.model.facts.pod_events import needs_address
+from ko_tui.backend.model.facts.ports import binding
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
-from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.shared_facts import history_fact
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS, cluster_now
-from ko_tui.backend.model.state.pod_events import needs_address
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.difference import last_change
 from ko_tui.backend.network.ports.subject import needs_port
 from ko_tui.backend.network.services.backends import TRIGGERED_AT, backends_in, slices_of

@@ -18,10 +18,10 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_port, serv
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError
+from ko_tui.backend.model.facts.controller import controller_flags
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.names.lookup import find_endpoint, known_port, node_with_address, service_ports
 from ko_tui.backend.model.shared_facts import object_fact
-from ko_tui.backend.model.state.controller import controller_flags
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import ReadyEndpoint, ready_endpoints
 from ko_tui.ovn.packet import Packet

@@ -19,7 +19,7 @@ from ko_tui.backend.access.kinds.base import AddressHolder, TypedObject
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.network.objects.subject import describe_holder
 from ko_tui.i18n import tr

@@ -8,7 +8,7 @@ from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import is_established, is_within
-from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Index, Model

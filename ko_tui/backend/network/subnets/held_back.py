@@ -12,11 +12,11 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
-from ko_tui.backend.model.facts import derived, fact
+from ko_tui.backend.model.fact import derived, fact
+from ko_tui.backend.model.facts.pod_events import needs_address, pending_pods
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.pod_events import needs_address, pending_pods
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
 from ko_tui.backend.network.subnets.claims import layout_of
 from ko_tui.backend.network.subnets.refusals.subject import subnet_names

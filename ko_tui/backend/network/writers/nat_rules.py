@@ -14,7 +14,7 @@ from ko_tui.backend.access.kinds.ovn_nat import OvnEip, OvnNatRule
 from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import SUBNETS, NotFoundError
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.network.writers.ipam import allocate, chosen_address_note, objects_of
 from ko_tui.backend.network.writers.load_balancers import BALANCER, flush_options
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError, ManifestField

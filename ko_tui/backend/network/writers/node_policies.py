@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.kinds.nodes import Node
-from ko_tui.backend.model.state.static_routes import NODE_PRIORITY
+from ko_tui.backend.model.facts.static_routes import NODE_PRIORITY
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
 from ko_tui.backend.network.writers.subnet_gateways import join_address
 from ko_tui.backend.network.writers.topology_rows import RouterPolicy, put_policy

@@ -8,9 +8,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import noting_unread
-from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.language.match_parser import ExpressionError, parse

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.model.state.controller_flags import ControllerFlags
+from ko_tui.backend.model.facts.controller_flags import ControllerFlags
 from ko_tui.ovn.addresses import split_addresses
 
 ANY_MAC = "unknown"  # in a port's addresses: it also gets the frames for MACs that no port has

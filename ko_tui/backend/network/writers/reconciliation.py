@@ -15,8 +15,8 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import PODS
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.findings import known_objects
-from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.network.writers.manifests import ObjectManifest, outside_ovn
 from ko_tui.backend.network.writers.northbound import VENDOR_IDS, NorthboundTransaction

@@ -13,8 +13,8 @@ from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.cluster.label_selectors import format_selector
 from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.services import Service, ServicePort
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.releases import always_shares_balancers
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL
 from ko_tui.backend.network.writers.ipam import allocate, chosen_address_note
 from ko_tui.backend.network.writers.load_balancers import (

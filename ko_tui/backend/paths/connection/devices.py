@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ko_tui.backend.model.stack import Stack
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.record import PathRecord
 from ko_tui.i18n import tr

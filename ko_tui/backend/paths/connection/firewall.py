@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.model.stack import Stack
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting
 from ko_tui.i18n import tr

@@ -11,12 +11,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.facts.nodes import node_reads
+from ko_tui.backend.model.facts.pods import pod_netns, uses_host_kernel
+from ko_tui.backend.model.facts.routes import Link
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import node_reads
-from ko_tui.backend.model.pods import pod_netns, uses_host_kernel
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.stack import Stack
-from ko_tui.backend.model.state.routes import Link
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.stack import Stack
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.devices import pass_device
 from ko_tui.backend.paths.connection.firewall import Firewall

@@ -8,9 +8,9 @@ from contextlib import contextmanager
 from msgspec.structs import replace
 
 from ko_tui.backend.access.source import ProgramStartError
+from ko_tui.backend.model.facts.pods import is_out_of_reach
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.pods import is_out_of_reach
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
 from ko_tui.errors import KoError

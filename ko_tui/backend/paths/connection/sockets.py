@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.stack import IGNORE_PINGS
+from ko_tui.backend.model.facts.stack import IGNORE_PINGS
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel

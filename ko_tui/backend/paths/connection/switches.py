@@ -10,11 +10,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.doubts import may_differ_from_nodes
+from ko_tui.backend.model.facts.nodes import bridge
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
-from ko_tui.backend.model.nodes import bridge
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.stack import Stack
 from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.faults import AFTER_SYN
 from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet

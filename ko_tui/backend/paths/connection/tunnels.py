@@ -3,10 +3,17 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.model.facts.nodes import (
+    TIMEOUT,
+    bridge,
+    bridge_nics,
+    in_userspace,
+    is_plain_switch,
+    links,
+)
+from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import TIMEOUT, bridge, bridge_nics, in_userspace, is_plain_switch, links
-from ko_tui.backend.model.stack import Stack
-from ko_tui.backend.model.state.switch_ports import switch_ports
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathRecord

@@ -12,13 +12,13 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.current import current_model, using_model
+from ko_tui.backend.model.facts.nodes import bridge
+from ko_tui.backend.model.facts.ports import known_receiver
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import bridge
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
-from ko_tui.backend.model.ports import known_receiver
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.pinger import Isolated, PingerProblem, PodUnreached
 from ko_tui.backend.paths.connection.hosts import prefetch_stacks

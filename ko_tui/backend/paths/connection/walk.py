@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.facts.ports import nic_of_port
 from ko_tui.backend.model.names.lookup import node_with_address
-from ko_tui.backend.model.ports import nic_of_port
 from ko_tui.backend.network.services.proxy import ServiceProxy
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.expectations import check_exit, check_translated

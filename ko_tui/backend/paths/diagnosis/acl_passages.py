@@ -13,6 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.facts.ports import known_receiver
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
@@ -20,7 +21,6 @@ from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_address
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage
-from ko_tui.backend.model.ports import known_receiver
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS, TrafficDirection
 from ko_tui.backend.paths.diagnosis.cause import with_first_backend

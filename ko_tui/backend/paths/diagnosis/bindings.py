@@ -11,11 +11,11 @@ from itertools import groupby
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.facts.nodes import chassis_table
+from ko_tui.backend.model.facts.port_bindings import PortBinding, PortBindings
+from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import chassis_table
-from ko_tui.backend.model.ports import known_bindings
-from ko_tui.backend.model.state.port_bindings import PortBinding, PortBindings
-from ko_tui.backend.model.state.services import host_of, load_balancer_backends
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.catalog import text_for

@@ -21,6 +21,9 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import NODES, PODS, NotFoundError
+from ko_tui.backend.model.facts.policies import namespace_labels
+from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
+from ko_tui.backend.model.facts.static_routes import why_route_unused
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
@@ -28,9 +31,6 @@ from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.model.rows import address_set
 from ko_tui.backend.model.shared_facts import object_fact
-from ko_tui.backend.model.state.policies import namespace_labels
-from ko_tui.backend.model.state.services import host_of, load_balancer_backends
-from ko_tui.backend.model.state.static_routes import why_route_unused
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
     denying_rule,

@@ -8,12 +8,12 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.model.doubts import STALE, doubts
+from ko_tui.backend.model.facts.static_routes import UnusedRoute, ignored_routes
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names
 from ko_tui.backend.model.packet_findings import warning_note
-from ko_tui.backend.model.state.static_routes import UnusedRoute, ignored_routes
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.diagnosis.field_to_change import field_to_change

@@ -8,11 +8,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.facts.ports import known_bindings, known_receiver
+from ko_tui.backend.model.facts.static_routes import NODE_PRIORITY
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.ports import known_bindings, known_receiver
-from ko_tui.backend.model.state.static_routes import NODE_PRIORITY
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.diagnosis.endpoint_rules import misses_destination
 from ko_tui.backend.paths.diagnosis.node_rules import too_many_recirculations

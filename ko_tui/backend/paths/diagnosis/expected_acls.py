@@ -18,10 +18,10 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import NotFoundError, NotInSnapshotError
+from ko_tui.backend.model.facts.controller import controller_flags, controller_release
+from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE
-from ko_tui.backend.model.state.controller import controller_flags, controller_release
-from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DROPS, AclSpec, TrafficDirection
 from ko_tui.backend.network.policies.admin_policies import admin_policy_rows, is_predictable
 from ko_tui.backend.network.policies.decoding import decode_policy

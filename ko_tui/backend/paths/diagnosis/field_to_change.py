@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.model.facts.controller_flags import SET_FLAG
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.controller_flags import SET_FLAG
 from ko_tui.backend.network.objects.subject import kubectl_command
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.route_rules import takes_fallback_route

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
-from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.network.gateways.pods import (
     NAT_GATEWAY,
     GatewayPass,

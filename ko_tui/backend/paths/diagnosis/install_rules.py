@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
+from ko_tui.backend.model.facts.ports import known_receiver
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding
-from ko_tui.backend.model.ports import known_receiver
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.diagnosis.kernel_rules import sender_selects_nic

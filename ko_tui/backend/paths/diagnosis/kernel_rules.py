@@ -6,11 +6,11 @@ from contextlib import suppress
 from ipaddress import ip_address
 
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.facts.nodes import device_to
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import device_to
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.devices import NoJoinAddress
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc

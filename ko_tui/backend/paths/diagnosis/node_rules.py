@@ -5,13 +5,13 @@ from __future__ import annotations
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.facts.nodes import in_userspace, ovs_release
+from ko_tui.backend.model.facts.port_bindings import PortBindings
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import in_userspace, ovs_release
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import known_bindings
-from ko_tui.backend.model.state.port_bindings import PortBindings
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject

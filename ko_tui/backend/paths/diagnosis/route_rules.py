@@ -8,12 +8,12 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.facts.static_routes import ignored_routes
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.rows import address_set
-from ko_tui.backend.model.state.static_routes import ignored_routes
 from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_port, other_vpc
 from ko_tui.backend.paths.diagnosis.exit_rules import is_up_to_nat_outgoing, leaves_ovn, rerouting_policy

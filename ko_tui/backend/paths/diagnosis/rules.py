@@ -19,11 +19,11 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.facts.ports import BINDINGS
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import add_unread, unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import SEVERITY_OF, verdict_finding
-from ko_tui.backend.model.ports import BINDINGS
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.paths.diagnosis import (
     endpoint_rules,

@@ -6,16 +6,16 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.model.facts.controller import service_ranges
+from ko_tui.backend.model.facts.nodes import device_to, in_userspace
+from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import ServedPort, service_ports
-from ko_tui.backend.model.nodes import device_to, in_userspace
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import northbound_rows
-from ko_tui.backend.model.state.controller import service_ranges
-from ko_tui.backend.model.state.services import host_of, load_balancer_backends
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import (
     NoEndpointForConnection,

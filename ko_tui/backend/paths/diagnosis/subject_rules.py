@@ -9,12 +9,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.facts.nat import floating_ips
+from ko_tui.backend.model.facts.ports import known_bindings, known_receiver, nic_of_port, with_own_addresses
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nat import floating_ips
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import known_bindings, known_receiver, nic_of_port, with_own_addresses
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available
 from ko_tui.backend.network.nodes.subject import NodeSubject

@@ -10,9 +10,9 @@ from typing import Literal, NamedTuple
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import counted
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import service_ports
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.paths.reach.all_ports import port_ranges
 from ko_tui.backend.paths.reach.difference_doubts import doubts_about
 from ko_tui.backend.paths.reach.network_state import Change, NetworkState, Outcomes, Traffic

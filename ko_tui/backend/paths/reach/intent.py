@@ -10,7 +10,7 @@ from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
 from ko_tui.backend.access.kinds.services import RULE_PREFIXES
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.diagnosis.model import LOST_REPLY

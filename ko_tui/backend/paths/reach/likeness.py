@@ -10,8 +10,8 @@ from typing import NamedTuple
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.model.checks import check_subjects, with_dependencies
+from ko_tui.backend.model.facts.nodes import chassis_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import chassis_of
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.gateways.learned_routes import competing_routes
 from ko_tui.backend.network.nodes.subject import NodeSubject

@@ -17,9 +17,9 @@ from ko_tui.backend.access.progress import raise_if_cancelled
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.backend.model.budget import MAX_POD_EXECS
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.facts.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.model.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.peers import Peer

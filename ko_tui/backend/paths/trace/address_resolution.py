@@ -8,11 +8,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.trace.local import simulate_verdict

@@ -29,9 +29,9 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     NotInSnapshotError,
 )
+from ko_tui.backend.model.facts.controller import controller_flags
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.lookup import NotTraceableError, owner_of_address
-from ko_tui.backend.model.state.controller import controller_flags
-from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_address, read_nat_rules
 from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
 from ko_tui.backend.network.services.endpoints import service_slices

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.pods import FROM_VPC, GatewayPass, gateway_behind, read_gateway_pass
 from ko_tui.backend.paths.trace.model import TraceResult

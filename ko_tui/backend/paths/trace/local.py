@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterator
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import check_port, known_names
 from ko_tui.backend.model.packet_findings import info_note, warning_note
-from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
 from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan, TraceResult

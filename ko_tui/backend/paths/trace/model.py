@@ -13,11 +13,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import warning_note
-from ko_tui.backend.model.ports import known_bindings
-from ko_tui.backend.model.state.services import load_balancer_backends
 from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep, flow_notes
 from ko_tui.backend.paths.diagnosis.rules import diagnose, logical_flows

@@ -21,17 +21,17 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.findings import cluster_findings
-from ko_tui.backend.model.names.lookup import owner_of_address
-from ko_tui.backend.model.ports import known_bindings
-from ko_tui.backend.model.shared_facts import question_fact
-from ko_tui.backend.model.state.port_bindings import (
+from ko_tui.backend.model.facts.port_bindings import (
     PortBinding,
     PortBindings,
     current_bindings,
     port_bindings,
 )
-from ko_tui.backend.model.state.switch_ports import switch_ports
+from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.facts.switch_ports import switch_ports
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.names.lookup import owner_of_address
+from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.diagnosis.node_rules import check_physical_network
 from ko_tui.backend.paths.trace.request import TraceRequest

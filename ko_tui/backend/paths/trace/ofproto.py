@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.facts.chassis import node_of_tunnel, tunnel_address
+from ko_tui.backend.model.facts.northd import ovn_version
+from ko_tui.backend.model.facts.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
 from ko_tui.backend.model.flows.openflow import flows_by_cookie
-from ko_tui.backend.model.state.chassis import node_of_tunnel, tunnel_address
-from ko_tui.backend.model.state.northd import ovn_version
-from ko_tui.backend.model.state.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto_choice import packet_to_backend
 from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical

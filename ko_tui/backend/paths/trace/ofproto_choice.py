@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.model.state.port_bindings import port_bindings
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Packet, is_address, split_port

@@ -11,8 +11,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.facts.switch_ports import BRIDGE
 from ko_tui.backend.model.flows.openflow import DUMP_FLOWS
-from ko_tui.backend.model.state.switch_ports import BRIDGE
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, TableLookup
 from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.util.clock import now

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.model.finding import Finding
 
 if TYPE_CHECKING:
-    from ko_tui.backend.model.state.switch_ports import SwitchPort
+    from ko_tui.backend.model.facts.switch_ports import SwitchPort
     from ko_tui.ovn.output.ofproto_trace import OfRule
     from ko_tui.ovn.output.sent_packets import SentPacket
 

@@ -7,7 +7,7 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.state.switch_ports import BRIDGE, SwitchPort, SwitchPorts
+from ko_tui.backend.model.facts.switch_ports import BRIDGE, SwitchPort, SwitchPorts
 from ko_tui.backend.paths.trace.ofproto_model import NodePass, PassEnd, TableLookup
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of

@@ -15,6 +15,11 @@ from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.checks import prefetch, with_dependencies
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.controller import controller_flags
+from ko_tui.backend.model.facts.policies import namespace_labels
+from ko_tui.backend.model.facts.port_bindings import port_bindings
+from ko_tui.backend.model.facts.services import host_of, not_an_endpoint
+from ko_tui.backend.model.facts.static_routes import unused_routes
 from ko_tui.backend.model.names.lookup import (
     NotTraceableError,
     find_destination,
@@ -23,11 +28,6 @@ from ko_tui.backend.model.names.lookup import (
     pods_of,
     service_ports,
 )
-from ko_tui.backend.model.state.controller import controller_flags
-from ko_tui.backend.model.state.policies import namespace_labels
-from ko_tui.backend.model.state.port_bindings import port_bindings
-from ko_tui.backend.model.state.services import host_of, not_an_endpoint
-from ko_tui.backend.model.state.static_routes import unused_routes
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_nodes
 from ko_tui.backend.network.services.proxy import (

@@ -6,10 +6,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.crashes import collecting_crashes
+from ko_tui.backend.model.facts.port_bindings import last_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import cached_names
 from ko_tui.backend.model.simulator import has_current_simulator
-from ko_tui.backend.model.state.port_bindings import last_bindings
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.paths.trace.crashed_checks import with_crashes
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop

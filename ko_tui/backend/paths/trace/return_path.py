@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.access.source import Cancel, NotFoundError
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.names.lookup import (
@@ -20,7 +21,6 @@ from ko_tui.backend.model.names.lookup import (
     owner_of_address,
     service_ports,
 )
-from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
 from ko_tui.backend.paths.diagnosis.model import NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step

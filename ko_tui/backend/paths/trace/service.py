@@ -12,12 +12,12 @@ from ko_tui.backend.access.progress import counted
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.doubts import STALE
+from ko_tui.backend.model.facts.services import host_of, not_an_endpoint
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, owner_of_address, pods_of
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.simulator import update_simulator
-from ko_tui.backend.model.state.services import host_of, not_an_endpoint
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE

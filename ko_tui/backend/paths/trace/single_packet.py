@@ -11,12 +11,12 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import refused_by_follower
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.northd import northd_options
+from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import warning_note
-from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.simulator import reload_simulator, update_bindings, update_simulator
-from ko_tui.backend.model.state.northd import northd_options
-from ko_tui.backend.model.state.services import load_balancer_backends
 from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
 from ko_tui.backend.paths.trace.local import explain_flows, run_local, simulate_like_ovn_trace
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult

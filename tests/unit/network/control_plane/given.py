@@ -16,10 +16,10 @@ from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.rules import evaluate_health
 from ko_tui.backend.model import checks
 from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.model.unread import SkippedError
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod

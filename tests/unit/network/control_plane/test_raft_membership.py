@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.ovn.output.cluster_status import parse_status
 from tests.support.startup_records import RECORDS

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.model.state.manifests import _masked
-from ko_tui.backend.model.state.pod_messages import is_failed_attempt
+from ko_tui.backend.model.facts.manifests import _masked
+from ko_tui.backend.model.facts.pod_messages import is_failed_attempt
 from ko_tui.cli.entry import main
 
 SAVED = f"--snapshot={Path(__file__).parents[3] / 'fixtures/real/real-v1.17-dev.kosnap'}"

@@ -11,9 +11,9 @@ from ko_tui.backend.access.kinds.vpcs import BgpConf, EvpnConf
 from ko_tui.backend.access.source import ApiUnavailableError, ForbiddenError, Listing, Resource
 from ko_tui.backend.commands.snapshot.save import _to_save
 from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.facts.controller import service_ranges
+from ko_tui.backend.model.facts.manifests import read_manifest
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.controller import service_ranges
-from ko_tui.backend.model.state.manifests import read_manifest
 from ko_tui.backend.network.difference import Difference
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.support.recorded_objects import ObjectSource, check_objects, cluster_of, object_findings

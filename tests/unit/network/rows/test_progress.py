@@ -101,7 +101,7 @@ def test_pods_that_cannot_be_listed_give_no_finding_and_no_tick(error: KoError, 
 def test_an_object_that_is_always_new_does_not_hide_a_difference(
     age: int, seconds: int, has_lasted: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.model.state.clock.now", lambda: age)  # seconds after 1970
+    monkeypatch.setattr("ko_tui.backend.model.facts.clock.now", lambda: age)  # seconds after 1970
     cluster: Any = SimpleNamespace(live=True, source=SimpleNamespace(clock_ahead=0.0))
     difference = replace(leftover("a"), changed_at="1970-01-01T00:00:00Z")
     model = Model(cluster)

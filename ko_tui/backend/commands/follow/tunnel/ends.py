@@ -13,8 +13,8 @@ from ko_tui.backend.commands.follow.evidence import LossEvidence
 from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
 from ko_tui.backend.commands.follow.model import Leg
-from ko_tui.backend.model.state.chassis import tunnel_addresses
-from ko_tui.backend.model.state.routes import KernelRoute
+from ko_tui.backend.model.facts.chassis import tunnel_addresses
+from ko_tui.backend.model.facts.routes import KernelRoute
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol
 from ko_tui.util.regex import regex

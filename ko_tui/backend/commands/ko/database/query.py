@@ -25,14 +25,14 @@ from ko_tui.backend.commands.ko.database.restore.plan import (
 )
 from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, Write, all_ok, argument, option
 from ko_tui.backend.model.budget import Budget
-from ko_tui.backend.model.central import query_daemons
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.facts.central import query_daemons
+from ko_tui.backend.model.facts.members import RaftMember, members_in
+from ko_tui.backend.model.facts.restore_journal import journal_path, load
+from ko_tui.backend.model.facts.restore_progress import next_steps
 from ko_tui.backend.model.finding import causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.members import RaftMember, members_in
-from ko_tui.backend.model.state.restore_journal import journal_path, load
-from ko_tui.backend.model.state.restore_progress import next_steps
 from ko_tui.backend.network.control_plane.subject import RaftCluster
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr

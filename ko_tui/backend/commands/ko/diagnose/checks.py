@@ -28,8 +28,8 @@ from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet, unread
-from ko_tui.backend.model.state.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.logs import node_messages
 from ko_tui.errors import UsageError

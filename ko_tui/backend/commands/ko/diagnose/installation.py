@@ -19,10 +19,10 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     Resource,
 )
+from ko_tui.backend.model.facts.controller import controller_flags, predates
+from ko_tui.backend.model.facts.controller_flags import ControllerFlags
+from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.state.controller import controller_flags, predates
-from ko_tui.backend.model.state.controller_flags import ControllerFlags
-from ko_tui.backend.model.state.rollout_state import rollout_of
 from ko_tui.backend.network.gateways.routes import EmptyRouter
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import LogMessage, group_messages, parse_messages

@@ -10,8 +10,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import PINGER, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, ProgramStartError
+from ko_tui.backend.model.facts.pinger_output import Probe, parse_probes
 from ko_tui.backend.model.finding import Finding, OnFindings, Severity, unread
-from ko_tui.backend.model.state.pinger_output import Probe, parse_probes
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import is_plain_address

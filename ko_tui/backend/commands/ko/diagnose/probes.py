@@ -20,8 +20,8 @@ from ko_tui.backend.commands.ko.diagnose.checks import DiagnoseScope, diagnose, 
 from ko_tui.backend.commands.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.commands.temporary.manifests import RUN_LABEL
 from ko_tui.backend.commands.temporary.run import TemporaryObjects, require_write_access
+from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.finding import Finding, OnFindings, OnText, Report, Severity, plain_facts, quiet
-from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import ip_field

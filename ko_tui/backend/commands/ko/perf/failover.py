@@ -15,10 +15,10 @@ from ko_tui.backend.commands.ko.perf.model import (
     Recovery,
 )
 from ko_tui.backend.commands.rollout import RolloutStuckError, Waiter, find_workload
+from ko_tui.backend.model.facts.members import RaftMember, probe_members
+from ko_tui.backend.model.facts.northd import NORTHD_STATUS
+from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import OnText
-from ko_tui.backend.model.state.members import RaftMember, probe_members
-from ko_tui.backend.model.state.northd import NORTHD_STATUS
-from ko_tui.backend.model.state.rollout_state import rollout_of
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, english, tr
 from ko_tui.ovn.output.northd_status import parse_northd

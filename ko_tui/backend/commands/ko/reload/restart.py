@@ -15,8 +15,8 @@ from ko_tui.backend.access.source import (
     Cancel,
 )
 from ko_tui.backend.commands.rollout import Waiter, find_workload, selector_of
+from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import OnText
-from ko_tui.backend.model.state.rollout_state import rollout_of
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.util.escaping import utc_time

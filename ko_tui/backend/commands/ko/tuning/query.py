@@ -18,11 +18,11 @@ from ko_tui.backend.commands.ko.node_checks import check_all_nodes
 from ko_tui.backend.commands.ko.tuning.kernel_modules import module_plan, remove_module
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Write, argument, option
 from ko_tui.backend.commands.report_result import ReportResult, report_result
+from ko_tui.backend.model.facts.routes import Link, parse_links
+from ko_tui.backend.model.facts.switch_ports import encap_settings
+from ko_tui.backend.model.facts.tunnel_devices import mtu_facts
 from ko_tui.backend.model.finding import Finding, Report, Severity, quiet, unread
 from ko_tui.backend.model.findings import finding_of
-from ko_tui.backend.model.state.routes import Link, parse_links
-from ko_tui.backend.model.state.switch_ports import encap_settings
-from ko_tui.backend.model.state.tunnel_devices import mtu_facts
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import SmallMtu
 from ko_tui.errors import UsageError

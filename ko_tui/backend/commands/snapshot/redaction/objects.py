@@ -9,7 +9,7 @@ from typing import Any
 from ko_tui.backend.commands.snapshot.redaction.databases import shareable_match
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.commands.snapshot.redaction.vocabulary import public_list
-from ko_tui.backend.model.state.controller_flags import ControllerFlags
+from ko_tui.backend.model.facts.controller_flags import ControllerFlags
 from ko_tui.util.regex import regex
 
 _LABEL_MAPS = ("labels", "matchLabels", "selector", "nodeSelector", "activePods")

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.network.policies.workloads import pod_addresses, pod_nics
 

@@ -15,14 +15,14 @@ from ko_tui.backend.access.kinds.pods import NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
-from ko_tui.backend.model.events import pod_error
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.events import pod_error
+from ko_tui.backend.model.facts.pod_events import awaits_controller
+from ko_tui.backend.model.facts.pod_messages import controller_errors, failed_attempt
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.releases import NEWEST_RELEASE
-from ko_tui.backend.model.state.pod_events import awaits_controller
-from ko_tui.backend.model.state.pod_messages import controller_errors, failed_attempt
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.subnets.refusals.addresses import AddressRequest
 from ko_tui.backend.network.subnets.refusals.annotations import (

@@ -17,13 +17,13 @@ from ko_tui.backend.access.kinds.ips import IPPool
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds
+from ko_tui.backend.model.facts.pod_events import awaits_controller, pending_pods
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds
-from ko_tui.backend.model.state.pod_events import awaits_controller, pending_pods
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus, Outlier
 from ko_tui.i18n import N_

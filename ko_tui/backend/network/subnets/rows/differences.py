@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
+from ko_tui.backend.model.facts.nat import Translation
 from ko_tui.backend.model.finding import Severity
-from ko_tui.backend.model.nat import Translation
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference

@@ -13,8 +13,8 @@ from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.backend.network.subnets.rows.differences import (
     EgressRows,

@@ -18,7 +18,7 @@ from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.fact import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED, is_recorded
 from ko_tui.backend.model.unread import read_or

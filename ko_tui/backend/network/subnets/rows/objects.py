@@ -10,8 +10,8 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.model.facts.nat import Translation
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.nat import Translation
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
 from ko_tui.backend.model.row_subjects import ObjectRows

@@ -34,9 +34,9 @@ from ko_tui.backend.commands.temporary.manifests import (
     with_run_metadata,
 )
 from ko_tui.backend.commands.temporary.pods import start_problem
+from ko_tui.backend.model.facts.members import probe_members
+from ko_tui.backend.model.facts.restore_journal import HELPER_APP
 from ko_tui.backend.model.finding import OnText, quiet
-from ko_tui.backend.model.state.members import probe_members
-from ko_tui.backend.model.state.restore_journal import HELPER_APP
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database

@@ -25,9 +25,8 @@ from ko_tui.backend.commands.ko.database.restore.member_files import (
     most_recent,
 )
 from ko_tui.backend.commands.ko.database.restore.steps import Restore
-from ko_tui.backend.model.finding import OnText
-from ko_tui.backend.model.state.members import describe_unreached, probe_members
-from ko_tui.backend.model.state.restore_journal import (
+from ko_tui.backend.model.facts.members import describe_unreached, probe_members
+from ko_tui.backend.model.facts.restore_journal import (
     HELPER_APP,
     CentralNode,
     RestoreJournal,
@@ -35,7 +34,8 @@ from ko_tui.backend.model.state.restore_journal import (
     load,
     lock_restore,
 )
-from ko_tui.backend.model.state.restore_progress import progress_text, restore_command
+from ko_tui.backend.model.facts.restore_progress import progress_text, restore_command
+from ko_tui.backend.model.finding import OnText
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import canonical_text

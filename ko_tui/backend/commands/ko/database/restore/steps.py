@@ -28,9 +28,9 @@ from ko_tui.backend.commands.ko.database.restore.member_files import (
     most_recent,
     restorable_data,
 )
+from ko_tui.backend.model.facts.restore_journal import PUT_BACK, STEPS, RestoreJournal, save
+from ko_tui.backend.model.facts.restore_progress import next_steps, restore_command
 from ko_tui.backend.model.finding import OnText
-from ko_tui.backend.model.state.restore_journal import PUT_BACK, STEPS, RestoreJournal, save
-from ko_tui.backend.model.state.restore_progress import next_steps, restore_command
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.ovsdb.database import Database

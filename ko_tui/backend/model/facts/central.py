@@ -9,10 +9,10 @@ from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.replicas.database_size import SIZE_AGE, max_flows
 from ko_tui.backend.model.budget import Budget
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.members import PodRuns, member_commands, query_pods
+from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.members import PodRuns, member_commands, query_pods
-from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.backend.model.unread import SkippedError
 from ko_tui.i18n import N_
 

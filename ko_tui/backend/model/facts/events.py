@@ -13,9 +13,9 @@ from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import EVENTS
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.pod_messages import ComponentMessages
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.state.pod_messages import ComponentMessages
 
 REPEAT_SECONDS = 360.0  # client-go sends an event that keeps occurring at least every five minutes
 REREAD_SECONDS = 60.0

@@ -23,15 +23,15 @@ from ko_tui.backend.access.kinds.base import StatusCondition
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.budget import Budget
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.chassis import Chassis, ChassisTable, read_chassis
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.facts.rejected_flows import rejected_flow
+from ko_tui.backend.model.facts.routes import Link, route_to
+from ko_tui.backend.model.facts.switch_ports import Bridge, read_bridge
+from ko_tui.backend.model.facts.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.state.chassis import Chassis, ChassisTable, read_chassis
-from ko_tui.backend.model.state.clock import cluster_now
-from ko_tui.backend.model.state.rejected_flows import rejected_flow
-from ko_tui.backend.model.state.routes import Link, route_to
-from ko_tui.backend.model.state.switch_ports import Bridge, read_bridge
-from ko_tui.backend.model.state.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import in_networks, split_addresses

@@ -11,11 +11,11 @@ from ko_tui.backend.access.cluster.pods import PINGER, ComponentNotFoundError, t
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import ForbiddenError, NotFoundError, NotInSnapshotError
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import seconds_since
+from ko_tui.backend.model.facts.nodes import MAX_AGE, TIMEOUT
+from ko_tui.backend.model.facts.pinger_output import Probe, ProbeKind, parse_probes
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import MAX_AGE, TIMEOUT
-from ko_tui.backend.model.state.clock import seconds_since
-from ko_tui.backend.model.state.pinger_output import Probe, ProbeKind, parse_probes
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 

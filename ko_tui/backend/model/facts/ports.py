@@ -11,12 +11,12 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod, VirtualMachine, VirtualMachineStatus
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import VMIS, ForbiddenError, NotFoundError, NotInSnapshotError
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds
+from ko_tui.backend.model.facts.pod_events import needs_address, pending_pods, waits_for_kubelet
+from ko_tui.backend.model.facts.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_port, receiver
-from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds
-from ko_tui.backend.model.state.pod_events import needs_address, pending_pods, waits_for_kubelet
-from ko_tui.backend.model.state.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.errors import ClusterError
 

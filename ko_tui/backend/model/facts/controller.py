@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import ServiceCIDR, ready_cidrs
 from ko_tui.backend.access.kinds.workloads import Deployment, Workload
 from ko_tui.backend.access.source import DEPLOYMENTS, ForbiddenError, NotFoundError, NotInSnapshotError
-from ko_tui.backend.model.state.controller_flags import UNKNOWN_FLAGS, ControllerFlags, parse_flags
+from ko_tui.backend.model.facts.controller_flags import UNKNOWN_FLAGS, ControllerFlags, parse_flags
 from ko_tui.errors import ClusterError
 
 FLAGS_AGE = 60.0  # seconds

@@ -19,10 +19,10 @@ from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS, NotFoundError
 from ko_tui.backend.model.budget import has_own_netns
-from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.nodes import TIMEOUT, bridge, node_fact
+from ko_tui.backend.model.facts.routes import Link, in_netns, parse_links, route_to
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import TIMEOUT, bridge, node_fact
-from ko_tui.backend.model.state.routes import Link, in_netns, parse_links, route_to
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_

@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, tool_container
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
-from ko_tui.backend.model.state.pod_events import last_network_event
+from ko_tui.backend.model.facts.pod_events import last_network_event
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex

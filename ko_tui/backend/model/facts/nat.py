@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.fact import derived
+from ko_tui.backend.model.facts.nodes import chassis_table
+from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.nodes import chassis_table
-from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.ovsdb.rows import Row, many

@@ -17,8 +17,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.source import NotInSnapshotError
-from ko_tui.backend.model.state.routes import Link, parse_links, route_to
-from ko_tui.backend.model.state.switch_ports import SwitchPort, switch_ports
+from ko_tui.backend.model.facts.routes import Link, parse_links, route_to
+from ko_tui.backend.model.facts.switch_ports import SwitchPort, switch_ports
 from ko_tui.util.regex import regex
 
 # The type of a tunnel, cut to five letters, and its port (Open vSwitch 3.5, lib/netdev-vport.c).

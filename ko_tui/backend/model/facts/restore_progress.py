@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 
-from ko_tui.backend.model.state.restore_journal import PUT_BACK, RestoreJournal
+from ko_tui.backend.model.facts.restore_journal import PUT_BACK, RestoreJournal
 from ko_tui.i18n import tr
 
 

@@ -10,11 +10,11 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
+from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, IPTABLES_TABLES, NO_NFTABLES, read_iptables
+from ko_tui.backend.model.facts.pods import netns_output
+from ko_tui.backend.model.facts.routes import Link, parse_links
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.pods import netns_output
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.state.iptables import FILTERING_TABLES, IPTABLES_TABLES, NO_NFTABLES, read_iptables
-from ko_tui.backend.model.state.routes import Link, parse_links
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.i18n import tr
 from ko_tui.ovn.linux import listings
