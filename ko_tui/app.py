@@ -29,16 +29,16 @@ from ko_tui.config import Settings, load, resolve_theme
 from ko_tui.errors import UsageError
 from ko_tui.i18n import pick_language, set_language, tr
 from ko_tui.render.glyphs import use_glyphs
-from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.dialogs import Choice
-from ko_tui.screens.help import palette_rows
-from ko_tui.screens.login import run_suspended
+from ko_tui.screens.frame.app.login import run_suspended
+from ko_tui.screens.frame.app.session_holder import SessionHolder
+from ko_tui.screens.frame.app.shutdown import ShutdownWatcher
+from ko_tui.screens.frame.app.stray_keys import handle_stray_key
+from ko_tui.screens.frame.app.themes import THEMES, theme_variables
+from ko_tui.screens.frame.app.timing import Timing
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.dialogs import Choice
+from ko_tui.screens.frame.help import palette_rows
 from ko_tui.screens.registry import MODES
-from ko_tui.screens.session_holder import SessionHolder
-from ko_tui.screens.shutdown import ShutdownWatcher
-from ko_tui.screens.stray_keys import handle_stray_key
-from ko_tui.screens.themes import THEMES, theme_variables
-from ko_tui.screens.timing import Timing
 from ko_tui.terminal import clipboard
 from ko_tui.terminal.driver import KeyboardDriver
 from ko_tui.terminal.key_order import KeyOrder
@@ -64,7 +64,7 @@ MAX_KEYMAP_WARNINGS = 5
 def object_search() -> type[Provider]:
     """Return the provider of objects for the palette. Textual calls this when the palette opens."""
     # The first paint must not wait for the backend.
-    from ko_tui.screens.inventory.palette_search import ObjectSearch
+    from ko_tui.screens.frame.palette_search import ObjectSearch
 
     return ObjectSearch
 
@@ -166,7 +166,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
             gc.set_threshold(5000)  # fewer full collections: each blocks keys for 50 ms per 1,000 pods
             gc.enable()
         if has_journal():
-            from ko_tui.screens.operations.leftovers import notify_of_leftovers  # imports the backend
+            from ko_tui.screens.frame.app.leftovers import notify_of_leftovers  # imports the backend
 
             notify_of_leftovers(self)
         if self.start_at and isinstance(self.screen, BaseScreen):
@@ -346,7 +346,7 @@ def _log_in(options: argparse.Namespace) -> Callable[[], Cluster]:
 
 def _open_session(options: argparse.Namespace, context: str = "") -> Cluster:
     # The first paint must not wait for the backend.
-    from ko_tui.screens.session_opener import open_app_session
+    from ko_tui.screens.frame.app.session_opener import open_app_session
 
     return open_app_session(options, context)
 

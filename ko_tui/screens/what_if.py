@@ -13,11 +13,11 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.page import Page
 from ko_tui.render.what_if import render_what_if
-from ko_tui.screens.command_prompt import open_command_prompt
-from ko_tui.screens.command_words import NBCTL, read_words
-from ko_tui.screens.file_names import expand_home
-from ko_tui.screens.screen_query import run_query
-from ko_tui.screens.text import TextScreen
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
+from ko_tui.screens.frame.prompt.command_words import NBCTL, read_words
+from ko_tui.screens.frame.prompt.file_names import expand_home
+from ko_tui.screens.frame.screen_query import run_query
+from ko_tui.screens.frame.text import TextScreen
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster

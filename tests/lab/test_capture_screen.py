@@ -16,7 +16,7 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
-from ko_tui.screens.capture.screen import CaptureScreen
+from ko_tui.screens.tcpdump.screen import CaptureScreen
 from ko_tui.screens.trace.result import TraceScreen
 from tests.integration.screens.conftest import Driven
 from tests.support.captures import remote

@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from ko_tui.backend.access.source import PODS
-from ko_tui.screens.inventory.pod_updates import InventoryChanged
+from ko_tui.screens.pods.updates import InventoryChanged
 from tests.integration.screens.conftest import own_files
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until

@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube import api_client
 from ko_tui.backend.access.kube.stall import StallDetector
-from ko_tui.screens import error_banner, title_line
+from ko_tui.screens.frame import error_banner, title_line
 from tests.integration.screens.conftest import Driven, own_files
 from tests.integration.source_lab import opened
 from tests.lab.command_line import CommandLine

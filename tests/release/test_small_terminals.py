@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.screens.flows.logical import FlowsScreen
-from ko_tui.screens.text import TextScreen
+from ko_tui.screens.frame.text import TextScreen
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import SCREEN_MODES
 from ko_tui.widgets.prompt import PromptLine

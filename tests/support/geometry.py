@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from rich.cells import cell_len
 
-from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.widgets.bars import CrumbBar, KeyBar
 from ko_tui.widgets.text_view import TextView
 from tests.integration.screens.conftest import Driven

@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.access.kube.watch import Backoff
-from ko_tui.screens.inventory.pods import PodsScreen
+from ko_tui.screens.pods.screen import PodsScreen
 from tests.integration.screens.conftest import Driven
 from tests.support.lab.handle import ApiOnlyLab
 

@@ -16,14 +16,14 @@ from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import BLANK, Line
-from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.command_routes import PROGRAM_PREFIX
-from ko_tui.screens.confirmation import confirm_change
 from ko_tui.screens.console.completion import WATCH, output_language
 from ko_tui.screens.console.differences import differences
 from ko_tui.screens.flows.output_explainer import explain_output
-from ko_tui.screens.pacing import busy_seconds
-from ko_tui.screens.text import line_count_text
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.confirmation import confirm_change
+from ko_tui.screens.frame.pacing import busy_seconds
+from ko_tui.screens.frame.prompt.command_routes import PROGRAM_PREFIX
+from ko_tui.screens.frame.text import line_count_text
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

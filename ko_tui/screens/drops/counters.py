@@ -18,12 +18,12 @@ from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, rate_text, top_rule, uncounted_text
 from ko_tui.render.lines import Piece
 from ko_tui.render.sparkline import sparkline
-from ko_tui.screens.age import age_piece, is_old
-from ko_tui.screens.command_words import read_words
-from ko_tui.screens.jumps import open_logical_flow
-from ko_tui.screens.links import flow_object
-from ko_tui.screens.screen_query import run_query
-from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
+from ko_tui.screens.frame.age import age_piece, is_old
+from ko_tui.screens.frame.jumps import open_logical_flow
+from ko_tui.screens.frame.links import flow_object
+from ko_tui.screens.frame.prompt.command_words import read_words
+from ko_tui.screens.frame.screen_query import run_query
+from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets import bars
 from ko_tui.widgets.commands import Command, logs_command, object_command
@@ -34,7 +34,7 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 FIRST_SECONDS = 2.0  # until the second reading, which is the first with rates
 REFRESH_SECONDS = 5  # between two readings

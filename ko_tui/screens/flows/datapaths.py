@@ -15,8 +15,8 @@ from ko_tui.render.columns import Column
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import FlowSearch
-from ko_tui.screens.table import TableScreen, filter_command
-from ko_tui.screens.tasks import TYPING_PAUSE
+from ko_tui.screens.frame.table import TableScreen, filter_command
+from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.line_table import LineTable
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.cache import Cached
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 LEGEND = {
     "switch": N_("A Subnet: applies policies and Services, then delivers by MAC."),

@@ -10,14 +10,14 @@ from ko_tui.ovn.explain.objects import object_tokens
 from ko_tui.ovn.ovs_flow import summarize_flow
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.lines import Line
-from ko_tui.screens.text import FIND, SCANNED_LINES, TextScreen
+from ko_tui.screens.frame.text import FIND, SCANNED_LINES, TextScreen
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 _PACKET = regex(r"\b(?P<protocol>tcp|udp|sctp|icmp)(?:v?6)? (?P<source>\S+) -> (?P<destination>[^\s;,]+)")
 

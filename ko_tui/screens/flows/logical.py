@@ -23,8 +23,8 @@ from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, flow_uuids, load_flows
 from ko_tui.screens.flows.logical_filter import flow_test
-from ko_tui.screens.jumps import open_trace
-from ko_tui.screens.tasks import TYPING_PAUSE
+from ko_tui.screens.frame.jumps import open_trace
+from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.reach.rule_use import RuleUse
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.ovn.output.lflow_list import Flow
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 MAX_COOKIES = 50  # rules of a group whose OpenFlow flows can be shown together
 NODE_SIGN = "node: "

@@ -10,8 +10,8 @@ from textual.widget import Widget
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
-from ko_tui.screens.links import object_of_endpoint
-from ko_tui.screens.table import TableScreen, filter_command
+from ko_tui.screens.frame.links import object_of_endpoint
+from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.cluster.inventory import Inventory
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 
 class OpenFlowScreen(TableScreen["Endpoint"]):

@@ -18,9 +18,9 @@ from ko_tui.render.flows.openflow import openflow_lines
 from ko_tui.render.flows.openflow_rules import OpenFlowRules
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.openflow_filter import filter_flows
-from ko_tui.screens.jumps import open_logical_flow
-from ko_tui.screens.links import flow_object
-from ko_tui.screens.tasks import TYPING_PAUSE
+from ko_tui.screens.frame.jumps import open_logical_flow
+from ko_tui.screens.frame.links import flow_object
+from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.widgets.commands import Command, logs_command
 from ko_tui.widgets.shortcuts import Shortcut
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 MAX_DESCRIBED_FLOWS = 10_000  # with more, the filter searches only the raw flows and the names in them
 

@@ -29,13 +29,13 @@ from ko_tui.render.reach.grid import (
     grid_csv,
     grid_lines,
 )
-from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.command_words import GivenWords, read_words
-from ko_tui.screens.jumps import open_trace
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.jumps import open_trace
+from ko_tui.screens.frame.prompt.command_words import GivenWords, read_words
+from ko_tui.screens.frame.screen_query import run_query
+from ko_tui.screens.frame.table import BORDER_LINES, filter_command
+from ko_tui.screens.frame.tasks import short_switch_interval
 from ko_tui.screens.reach.sources import ReachScreen, request_from
-from ko_tui.screens.screen_query import run_query
-from ko_tui.screens.table import BORDER_LINES, filter_command
-from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.cell_grid import CellGrid
 from ko_tui.widgets.commands import Command
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.reach.result import Reach
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 TITLES: dict[str, str] = {
     "namespace": N_("Pods that can connect to each Service, by namespace"),

@@ -21,10 +21,10 @@ from ko_tui.render.reach.open_ports import (
     opening_state,
     peers_text,
 )
-from ko_tui.screens.jumps import open_trace
+from ko_tui.screens.frame.jumps import open_trace
+from ko_tui.screens.frame.screen_query import run_query
+from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.screens.registry import make_screen
-from ko_tui.screens.screen_query import run_query
-from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.request import TraceRequest
-    from ko_tui.screens.command_words import GivenWords
+    from ko_tui.screens.frame.prompt.command_words import GivenWords
 
 
 class OpenPortsScreen(TableScreen[Opening]):

@@ -13,12 +13,12 @@ from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.reach.sources import reach_groups, reach_reason, reach_state, reach_summary
-from ko_tui.screens.age import taken_below
-from ko_tui.screens.command_words import NO_WORDS, GivenWords
-from ko_tui.screens.jumps import open_trace
-from ko_tui.screens.links import object_of_endpoint
-from ko_tui.screens.screen_query import run_query
-from ko_tui.screens.table import TableScreen, filter_command
+from ko_tui.screens.frame.age import taken_below
+from ko_tui.screens.frame.jumps import open_trace
+from ko_tui.screens.frame.links import object_of_endpoint
+from ko_tui.screens.frame.prompt.command_words import NO_WORDS, GivenWords
+from ko_tui.screens.frame.screen_query import run_query
+from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.reach.result import Reach
     from ko_tui.backend.paths.trace.request import TraceRequest
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 
 class ReachScreen(TableScreen[list[Reach]]):

@@ -10,8 +10,8 @@ from textual.widget import Widget
 
 from ko_tui.i18n import N_
 from ko_tui.render.status.health import health_sections
-from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.tasks import short_switch_interval
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.tasks import short_switch_interval
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut

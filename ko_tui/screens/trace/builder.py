@@ -18,10 +18,10 @@ from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.trace.commands import trace_command
-from ko_tui.screens.command_prompt import open_command_prompt
-from ko_tui.screens.content import paragraph_lines
-from ko_tui.screens.demo_guide import show_hint
-from ko_tui.screens.form import FormScreen
+from ko_tui.screens.frame.content import paragraph_lines
+from ko_tui.screens.frame.demo_guide import show_hint
+from ko_tui.screens.frame.form import FormScreen
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.trace.engine_choice import EngineChoice
 from ko_tui.screens.trace.fields import ENDPOINT_FIELDS, FieldError, field_problem, request_of
 from ko_tui.screens.trace.packet_form import PacketForm
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.inventory import Inventory
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.model import TraceResult
-    from ko_tui.screens.endpoint_matcher import EndpointMatcher
+    from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
 
 EMPTY_FORM_HINT = N_("Type a name, or press Enter first to type an address. The verdict appears here.")
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.trace.ofproto_counts import LiveCounts, live_counts
 from ko_tui.i18n import tr
-from ko_tui.screens.worker import WorkerScreen
+from ko_tui.screens.frame.worker import WorkerScreen
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace

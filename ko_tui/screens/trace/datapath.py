@@ -14,9 +14,9 @@ from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
-from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.jumps import open_logical_flow
-from ko_tui.screens.links import flow_object
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.jumps import open_logical_flow
+from ko_tui.screens.frame.links import flow_object
 from ko_tui.screens.trace.counters import PacketCounters
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.content import FoldedText
@@ -28,7 +28,7 @@ from ko_tui.widgets.step_list import StepList
 if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.model import TraceResult
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, TableLookup
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 NO_TABLE = N_("Select a table first.")
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.plan import engine_lines
-from ko_tui.screens.form import FormScreen
+from ko_tui.screens.frame.form import FormScreen
 from ko_tui.screens.trace.fields import BY_NAME
 
 if TYPE_CHECKING:

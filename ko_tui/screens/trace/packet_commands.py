@@ -15,8 +15,8 @@ from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_reply
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
-from ko_tui.screens.command_prompt import open_command_prompt
-from ko_tui.screens.confirmation import check_write_mode, confirm_change
+from ko_tui.screens.frame.confirmation import check_write_mode, confirm_change
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.screens.trace.verdict import VerdictScreen

@@ -10,7 +10,7 @@ from ko_tui.backend.model.names.lookup import AllowedPorts, first_port
 from ko_tui.backend.model.names.syntax import is_indirect_name
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address
-from ko_tui.screens.form import FormScreen
+from ko_tui.screens.frame.form import FormScreen
 from ko_tui.screens.trace.fields import BY_NAME, ENDPOINT_FIELDS, FIELDS, FieldError, values_of
 from ko_tui.widgets.form import Field
 

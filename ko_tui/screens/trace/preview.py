@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
     from ko_tui.backend.paths.trace.request import TraceRequest
     from ko_tui.errors import KoError
-    from ko_tui.screens.form import FormScreen
+    from ko_tui.screens.frame.form import FormScreen
     from ko_tui.screens.trace.engine_choice import EngineChoice
 
 PAUSE_SECONDS = 0.25  # without typing, before endpoints are looked up in a live cluster

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.i18n import N_, tr
-from ko_tui.screens.worker import WorkerScreen
+from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.choice_list import ChoiceItem

@@ -23,10 +23,10 @@ from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stages import stage_lines
 from ko_tui.render.trace.steps import step_card, step_title
 from ko_tui.render.trace.why_not import stage_why_not_lines
-from ko_tui.screens.demo_guide import note_trace
 from ko_tui.screens.flows.datapath_links import datapath_object
-from ko_tui.screens.jumps import open_traced_flows
-from ko_tui.screens.links import flow_object
+from ko_tui.screens.frame.demo_guide import note_trace
+from ko_tui.screens.frame.jumps import open_traced_flows
+from ko_tui.screens.frame.links import flow_object
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.counters import PacketCounters
 from ko_tui.screens.trace.packet_commands import PacketCommands
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.model import ServiceEndpoint, TraceResult
     from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 COPY_WIDTH = 100  # cells
 

@@ -19,8 +19,8 @@ from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
-from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.screen_query import TaskFrontend
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.screen_query import TaskFrontend
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible

@@ -7,13 +7,13 @@ from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
 from ko_tui.render.lines import Line
-from ko_tui.screens.links import flow_object
-from ko_tui.screens.text import FIND, TextScreen
+from ko_tui.screens.frame.links import flow_object
+from ko_tui.screens.frame.text import FIND, TextScreen
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, object_command
 
 if TYPE_CHECKING:
-    from ko_tui.screens.links import ObjectLookup
+    from ko_tui.screens.frame.links import ObjectLookup
 
 _FLOW_HEADER = regex(r"\S+ \d+  (?P<uuid>[0-9a-f]{8})\b")  # priority and UUID begin the first line of a flow
 

@@ -16,7 +16,7 @@ from rich.console import Console
 from rich.terminal_theme import MONOKAI, TerminalTheme
 from rich.text import Text
 
-from ko_tui.screens.themes import THEMES
+from ko_tui.screens.frame.app.themes import THEMES
 from tests.integration.e2e import ssh
 from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.support.lab.running import RunningLab

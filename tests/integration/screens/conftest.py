@@ -29,8 +29,8 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.i18n import set_language
 from ko_tui.render.glyphs import use_glyphs
-from ko_tui.screens.help import palette_rows
-from ko_tui.screens.timing import Timing
+from ko_tui.screens.frame.app.timing import Timing
+from ko_tui.screens.frame.help import palette_rows
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.commands import ScreenMode
@@ -68,7 +68,9 @@ def own_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.delenv(name, raising=False)
     monkeypatch.chdir(tmp_path)
     # What is shown is new, whatever the date is and however slow the machine: ages take room in the title.
-    monkeypatch.setattr("ko_tui.screens.title_line.age_text", lambda taken_at: age_text(taken_at, taken_at))
+    monkeypatch.setattr(
+        "ko_tui.screens.frame.title_line.age_text", lambda taken_at: age_text(taken_at, taken_at)
+    )
     use_glyphs("unicode")  # as the program begins; one that ran before may have chosen others
     set_language("en")
 

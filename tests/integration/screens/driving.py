@@ -57,7 +57,7 @@ def _watch_commands(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         return found
 
     monkeypatch.setattr(KoTuiApp, "run_action", noted)
-    monkeypatch.setattr("ko_tui.screens.command_prompt.by_colon", named)
+    monkeypatch.setattr("ko_tui.screens.frame.prompt.command_prompt.by_colon", named)
     yield
 
 

@@ -25,8 +25,8 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
-from ko_tui.screens.notices import Notices
-from ko_tui.screens.tasks import InternalError
+from ko_tui.screens.frame.notices import Notices
+from ko_tui.screens.frame.tasks import InternalError
 from ko_tui.terminal.key_reader import KeyReader
 from ko_tui.widgets.prompt import PromptLine
 

@@ -120,7 +120,7 @@ async def test_status_reads_the_last_change_again(running: Running, monkeypatch:
         monkeypatch.setattr(
             "ko_tui.backend.commands.status.overview.read_changes", lambda *_: RecentChanges()
         )
-        monkeypatch.setattr("ko_tui.screens.status.dashboard.CHANGE_SECONDS", 0.0)
+        monkeypatch.setattr("ko_tui.screens.status.screen.CHANGE_SECONDS", 0.0)
         driven.app.screen.load()  # as its timer does
         await driven.sees("No changes in the log.")
 

@@ -16,7 +16,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.render.lines import plain
 from ko_tui.screens.console.completion import complete_tool_call, typed_node
 from ko_tui.screens.console.differences import differences
-from ko_tui.screens.tasks import Progress, TaskError, TaskResult
+from ko_tui.screens.frame.tasks import Progress, TaskError, TaskResult
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives

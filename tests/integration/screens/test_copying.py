@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.config import Settings
-from ko_tui.screens.text import CommandsScreen
+from ko_tui.screens.frame.text import CommandsScreen
 from ko_tui.terminal.clipboard import MAX_OSC52, copy, osc52
 from ko_tui.util.files import state_path
 from ko_tui.widgets.input_history import HistoryCursor, InputHistory

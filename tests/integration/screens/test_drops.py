@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
 from ko_tui.config import Settings
 from ko_tui.screens.drops.counters import DropsScreen
-from ko_tui.screens.tasks import TaskResult
+from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives

@@ -9,9 +9,9 @@ from textual.events import Paste
 
 from ko_tui.config import Settings
 from ko_tui.errors import UsageError
-from ko_tui.screens.command_routes import find_route
-from ko_tui.screens.inventory.pods import PodsScreen
-from ko_tui.screens.tasks import TaskResult
+from ko_tui.screens.frame.prompt.command_routes import find_route
+from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.screens.pods.screen import PodsScreen
 from ko_tui.widgets.bars import CrumbBar
 from ko_tui.widgets.commands import SCREEN_MODES
 from ko_tui.widgets.keymap import keymap_problems, textual_keymap

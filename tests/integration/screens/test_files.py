@@ -15,7 +15,7 @@ from ko_tui.backend.commands.what_if.edits import edit_spec
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.cli.parser import parse_screen_args
 from ko_tui.errors import UsageError
-from ko_tui.screens.completion import completer
+from ko_tui.screens.frame.prompt.completion import completer
 from tests.integration.screens.conftest import Running
 from tests.support.folders import ROOT
 from tests.support.saved import open_model

@@ -17,7 +17,7 @@ from textual.css.stylesheet import Stylesheet
 
 from ko_tui.app import KoTuiApp
 from ko_tui.config import Settings
-from ko_tui.screens.inventory.pods import PodsScreen
+from ko_tui.screens.pods.screen import PodsScreen
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven
 from tests.integration.screens.recorded import open_recorded
@@ -27,7 +27,7 @@ Running = Callable[..., Any]
 FIRST_PAINT = """
 import asyncio, json, sys
 from ko_tui.app import KoTuiApp
-from ko_tui.screens.timing import Timing
+from ko_tui.screens.frame.app.timing import Timing
 
 class Watched(KoTuiApp):
     def on_ready(self):
@@ -51,7 +51,7 @@ def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Pat
         env={**os.environ, "XDG_CONFIG_HOME": str(tmp_path), "KO_TUI_STATE": str(tmp_path)},
     )
     imported = set(json.loads(done.stdout.splitlines()[0]))
-    assert "ko_tui.screens.inventory.pods" in imported
+    assert "ko_tui.screens.pods.screen" in imported
     late = (
         "urllib3",
         "websocket",

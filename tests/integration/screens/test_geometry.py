@@ -16,10 +16,10 @@ from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.config import Settings
 from ko_tui.ovn.output.lflow_list import FlowStore
 from ko_tui.render.lines import plain
-from ko_tui.screens.confirmation import TypedConfirmation
-from ko_tui.screens.dialogs import Window
 from ko_tui.screens.flows.logical import FlowsScreen
-from ko_tui.screens.text import TextScreen
+from ko_tui.screens.frame.confirmation import TypedConfirmation
+from ko_tui.screens.frame.dialogs import Window
+from ko_tui.screens.frame.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Running
@@ -46,7 +46,7 @@ FORBIDDEN = "\x1b\x07\x9b\u202e\u200f\u2066\u200b"
 async def test_where_one_is_outlasts_what_the_connection_is(
     running: Running, monkeypatch: pytest.MonkeyPatch, age: str
 ) -> None:
-    monkeypatch.setattr("ko_tui.screens.title_line.age_text", lambda taken_at: age if taken_at else "")
+    monkeypatch.setattr("ko_tui.screens.frame.title_line.age_text", lambda taken_at: age if taken_at else "")
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("lflow ovn-default /acl")
         await driven.sees("model-1.12.kosnap › ovn-default › /acl ", f"of 268 flows · {age}")

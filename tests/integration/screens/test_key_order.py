@@ -11,7 +11,7 @@ import pytest
 from textual.events import Key
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.screens.inventory.pods import PodsScreen
+from ko_tui.screens.pods.screen import PodsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.terminal.key_reader import KeyReader

@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.access.source import ApiUnavailableError
 from ko_tui.backend.model.crashes import run_check
 from ko_tui.config import Settings
-from ko_tui.screens.tasks import CheckCrashed
+from ko_tui.screens.frame.tasks import CheckCrashed
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.util.crash_log import crash_log_path
 from ko_tui.widgets.bars import age_text
@@ -114,7 +114,7 @@ async def test_how_much_is_found_is_said_while_one_types(running: Running) -> No
 async def test_a_saved_cluster_is_as_old_as_its_file(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.screens.title_line.age_text", age_text)
+    monkeypatch.setattr("ko_tui.screens.frame.title_line.age_text", age_text)
     saved = datetime.fromisoformat(open_model().info.taken_at).timestamp()
     for later, words in ((3 * 86400 + 60, "3 d ago"), (7300, "2 h ago")):
         monkeypatch.setattr("time.time", lambda now=saved + later: now)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.source import ForbiddenError
-from ko_tui.screens.inventory.network_map import MapScreen
-from ko_tui.screens.inventory.pods import PodsScreen
+from ko_tui.screens.map import MapScreen
+from ko_tui.screens.pods.screen import PodsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from tests.integration.screens.conftest import Running
 from tests.integration.screens.driving import drives

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.screens.tasks import TaskResult
+from ko_tui.screens.frame.tasks import TaskResult
 from tests.integration.screens.conftest import Running
 from tests.support.saved import open_model
 

@@ -11,8 +11,8 @@ from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import PodRef
 from ko_tui.config import Settings
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
-from ko_tui.screens.tasks import TaskResult
-from ko_tui.screens.text import TextScreen
+from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.screens.frame.text import TextScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_view import LineView
@@ -318,7 +318,7 @@ async def test_the_logs_of_the_right_node_are_followed(
         ).encode()
 
     monkeypatch.setattr(SnapshotSource, "logs", logs)
-    monkeypatch.setattr("ko_tui.screens.operations.logs.POLL_SECONDS", 0.05)
+    monkeypatch.setattr("ko_tui.screens.frame.node_logs.POLL_SECONDS", 0.05)
     async with running((120, 40), open_session=open_model) as driven:
         driven.app.screen.filter_changed("web-0")
         await driven.press("L")

@@ -11,7 +11,7 @@ import pytest
 from ko_tui.config import Settings
 from ko_tui.screens.flows.datapaths import PipelineScreen
 from ko_tui.screens.flows.logical import FlowsScreen
-from ko_tui.screens.tasks import TaskResult
+from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven, Running, open_demo

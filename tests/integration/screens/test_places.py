@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-from ko_tui.screens.inventory.pods import PodsScreen
+from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.screens.pods.screen import PodsScreen
 from ko_tui.screens.registry import every_command
-from ko_tui.screens.tasks import TaskResult
 from ko_tui.widgets.commands import EVERYWHERE, SCREEN_MODES, by_colon
 from ko_tui.widgets.keymap import keymap_problems
 from ko_tui.widgets.line_view import LineView

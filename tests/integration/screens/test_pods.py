@@ -16,10 +16,10 @@ from ko_tui.backend.access.cluster.label_selectors import selector_matches
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
-from ko_tui.screens.inventory.column_dialog import ColumnChoice, ColumnList
-from ko_tui.screens.inventory.pod_updates import InventoryChanged
-from ko_tui.screens.inventory.pods import PodListing, PodsScreen
-from ko_tui.screens.tasks import TaskResult
+from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.screens.pods.column_dialog import ColumnChoice, ColumnList
+from ko_tui.screens.pods.screen import PodListing, PodsScreen
+from ko_tui.screens.pods.updates import InventoryChanged
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.line_view import LineView
@@ -555,7 +555,7 @@ async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: 
 async def test_a_problem_far_down_the_list_is_not_cut(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in ("widgets.line_table", "screens.inventory.pods"):
+    for module in ("widgets.line_table", "screens.pods.screen"):
         monkeypatch.setattr(f"ko_tui.{module}.SAMPLE_ROWS", 1)
     async with running(size=(200, 50), open_session=open_demo, timing=ALL_POD_STATES) as driven:
         await all_states(driven)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.queries import QUERIES
-from ko_tui.screens.command_routes import INLINE_COMMANDS, SHELL_COMMANDS, find_route
+from ko_tui.screens.frame.prompt.command_routes import INLINE_COMMANDS, SHELL_COMMANDS, find_route
 from ko_tui.widgets.commands import EVERYWHERE, by_colon
 from tests.integration.screens.conftest import Running
 from tests.support.saved import open_model

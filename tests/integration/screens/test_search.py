@@ -7,7 +7,7 @@ import re
 import pytest
 
 from ko_tui.screens.flows.logical import FlowsScreen
-from ko_tui.screens.inventory.pods import PodsScreen
+from ko_tui.screens.pods.screen import PodsScreen
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
 from tests.support.saved import open_model

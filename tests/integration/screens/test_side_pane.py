@@ -7,8 +7,8 @@ import pytest
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.render.endpoint import endpoint_lines
 from ko_tui.render.lines import plain
-from ko_tui.screens.inventory.pod_commands import shell_commands
-from ko_tui.screens.text import TextScreen
+from ko_tui.screens.frame.text import TextScreen
+from ko_tui.screens.pods.commands import shell_commands
 from ko_tui.widgets.side_pane import SidePane
 from tests.integration.screens.conftest import Running
 from tests.integration.screens.driving import drives

@@ -13,7 +13,7 @@ import pytest
 from syrupy.assertion import SnapshotAssertion
 
 from ko_tui.config import Settings
-from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.widgets.commands import BY_MODE, SCREEN_MODES, ScreenMode
 from tests.integration.screens.conftest import Driven, Running, open_demo
 from tests.integration.screens.pictures import Pictures

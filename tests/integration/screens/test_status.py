@@ -28,8 +28,8 @@ from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.health import health_lines
-from ko_tui.screens.status.dashboard import StatusScreen
-from ko_tui.screens.tasks import TaskResult
+from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.screens.status.screen import StatusScreen
 from ko_tui.terminal.shown_cells import ShownCells
 from ko_tui.util.clock import now
 from ko_tui.widgets.prompt import PromptLine

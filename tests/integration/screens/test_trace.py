@@ -20,7 +20,7 @@ from ko_tui.config import Settings
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.render.trace.export import as_text
-from ko_tui.screens.tasks import TaskResult
+from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.recent import recent_traces
 from ko_tui.screens.trace.result import TraceScreen

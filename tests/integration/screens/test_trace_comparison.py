@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.paths.trace.whole import trace_request
-from ko_tui.screens.tasks import TaskResult
-from ko_tui.screens.text import TextScreen
+from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.screens.frame.text import TextScreen
 from ko_tui.widgets.text_view import TextView
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives

@@ -9,8 +9,8 @@ from ko_tui.ovn.simulate.clauses import Clause
 from ko_tui.ovn.simulate.near_misses import NearMiss
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.why_not import near_miss_lines
-from ko_tui.screens.tasks import TaskResult
-from ko_tui.screens.text import TextScreen
+from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.screens.frame.text import TextScreen
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.content import content
 from ko_tui.widgets.line_view import LineView

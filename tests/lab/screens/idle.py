@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.kube.client import LiveSource
-from ko_tui.screens.worker import WorkerScreen
+from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.util.clock import now
 from tests.integration.screens.conftest import Driven
 from tests.support.lab.api.server import Audit

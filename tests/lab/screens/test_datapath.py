@@ -15,8 +15,8 @@ from ko_tui.render.flows.pipeline import flows_of
 from ko_tui.render.trace.export import FORMATS, export
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
-from ko_tui.screens.tasks import TaskError, TaskResult
-from ko_tui.screens.text import TextScreen
+from ko_tui.screens.frame.tasks import TaskError, TaskResult
+from ko_tui.screens.frame.text import TextScreen
 from ko_tui.screens.trace.datapath import DatapathScreen
 from ko_tui.widgets.line_view import LineView
 from tests.integration.screens.conftest import Driven, Running

@@ -34,7 +34,7 @@ from ko_tui.queries import QUERIES
 from ko_tui.query_loader import load_query, load_renderer
 from ko_tui.query_parser import ArgumentsError, QueryParser
 from ko_tui.render.lines import Line, plain
-from ko_tui.screens.inline_query import run_inline
+from ko_tui.screens.frame.prompt.inline_query import run_inline
 from tests.support.saved import MODEL_FILE
 
 

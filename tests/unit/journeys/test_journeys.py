@@ -16,7 +16,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import plain
-from ko_tui.screens.help import help_lines
+from ko_tui.screens.frame.help import help_lines
 from ko_tui.widgets.commands import SCREEN_MODES
 from tests.integration.screens.conftest import TIMING, Driven, Running, open_demo, own_files, running
 from tests.integration.screens.pictures import Pictures

@@ -8,8 +8,8 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.command_parser import CommandParser
 from ko_tui.errors import UsageError
 from ko_tui.queries import QUERIES
-from ko_tui.screens.command_words import read_words, screen_options, split_words, trace_line
-from ko_tui.screens.inventory.pod_filter import parse_pod_filter, row_pattern
+from ko_tui.screens.frame.prompt.command_words import read_words, screen_options, split_words, trace_line
+from ko_tui.screens.pods.filter import parse_pod_filter, row_pattern
 from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import SCREEN_MODES
 

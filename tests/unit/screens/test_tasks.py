@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from ko_tui.screens.tasks import short_switch_interval
+from ko_tui.screens.frame.tasks import short_switch_interval
 
 
 def test_the_end_of_a_short_task_keeps_the_switch_interval_of_a_long_one() -> None:

@@ -9,7 +9,7 @@ from textual.theme import BUILTIN_THEMES
 
 from ko_tui.app import KoTuiApp
 from ko_tui.config import Settings
-from ko_tui.screens.themes import THEMES, muted_colour
+from ko_tui.screens.frame.app.themes import THEMES, muted_colour
 from tests.integration.screens.conftest import open_demo
 
 ALL = [*THEMES, *(theme for name, theme in BUILTIN_THEMES.items() if not name.startswith("ansi"))]

@@ -1,0 +1,183 @@
+"""The Changes screen: what changed in the network, and its effect on connections."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from textual.widget import Widget
+
+from ko_tui.backend.commands.changes.effect import change_effect
+from ko_tui.backend.commands.changes.query import Changes, ChangesResult
+from ko_tui.backend.commands.query import to_json
+from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.render.changes import detail_lines, effect_lines
+from ko_tui.render.columns import Column
+from ko_tui.render.database_log import log_caveats, moment_text
+from ko_tui.render.lines import Line, text_lines
+from ko_tui.screens.frame.demo_guide import note_results
+from ko_tui.screens.frame.prompt.command_words import read_words, split_filter
+from ko_tui.screens.frame.screen_query import run_query
+from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
+from ko_tui.screens.frame.timeline import TimeLine
+from ko_tui.util.escaping import json_text
+from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.side_pane import SidePane
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.reach.comparison import NetworkComparison
+    from ko_tui.ovn.explain.changes import ObjectChange
+    from ko_tui.screens.frame.links import ObjectLookup
+
+HEADING = N_("Changes, newest first")
+
+
+class ChangesScreen(DetailsScreen["ObjectChange"]):
+    """A row for each changed object. With ``subject``, a pod or Service, it opens over Pods and shows only that."""
+
+    mode = "changes"
+    enter_hint = N_("effect")
+    topic = "changes"
+    activity = N_("reading the log of the northbound database")
+    commands: ClassVar[tuple[Command, ...]] = (
+        Command(
+            "changes.details", Shortcut.DETAILS, N_("Show which connections this change broke or allowed")
+        ),
+        Command(
+            "changes.unfold",
+            Shortcut.UNFOLD,
+            N_("Show or hide pods that were created and deleted"),
+            N_("pods"),
+            action="pods",
+        ),
+        object_command("changes"),
+        pane_command("changes"),
+        filter_command("changes"),
+    )
+
+    def __init__(self, subject: str = "") -> None:
+        super().__init__()
+        self._opened_from_pods = bool(subject)
+        if self._opened_from_pods:
+            self.mode = "pods"  # keeps the Pods tab highlighted
+        self.subject = subject
+        self.since = ""
+        self.namespace = ""
+        self.shows_pods = False
+        self._loaded: ChangesResult | None = None
+        self._effects: dict[tuple[int, int], list[Line]] = {}  # by the first and last transaction of a change
+
+    def body(self) -> Iterable[Widget]:
+        columns: list[Column[ObjectChange]] = [
+            Column(
+                N_("OBJECT"),
+                lambda row: f"{row.object.kind} {row.object.path}".strip(),
+                "name",
+                12,
+                44,
+                middle=True,
+            ),
+            Column(
+                N_("CHANGE"), lambda row: join("; ", row.caveats + row.parts), "", 20, 120, is_answer=True
+            ),
+            Column(N_("BY"), lambda row: "; ".join(row.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
+        ]
+        return self.panes(TimeLine(*columns), SidePane(id="details", title=tr("Effect")), HEADING)
+
+    def crumbs(self) -> Sequence[str]:
+        return (self.subject,) if self._opened_from_pods else (self._args(),)
+
+    def _args(self) -> str:
+        """Return the arguments with which ``ko-tui changes`` lists the same."""
+        options = {"-n": self.namespace, "--since": self.since}
+        given = [part for name, value in options.items() if value for part in (name, value)]
+        return shlex.join(filter(None, [self.subject, *given, "--all" if self.shows_pods else ""]))
+
+    def apply_args(self, args: str) -> None:
+        """Show what ``ko-tui changes ARGS`` lists. Text after a slash is a filter."""
+        given = read_words("changes", args)
+        subject, text = split_filter(given.rest)
+        previous_args = self._args()
+        self.subject = subject
+        self.since = given.value("--since")
+        self.namespace = given.value("-n")
+        self.shows_pods = "--all" in given.options
+        if "--effects" in given.options:
+            self.pane.display = True
+        self.filter_changed(text)
+        if self._args() != previous_args:
+            self.table.show([])
+            self.table.empty = ""
+            self.load(fresh=True)
+
+    async def action_back(self) -> None:
+        """Show all changes again before leaving the screen."""
+        if not self._opened_from_pods and self._args() and not (self.pane.display or self.came_from):
+            self.apply_args("")
+        else:
+            await super().action_back()
+
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> ChangesResult:
+        query = Changes(self.subject, self.since, all=self.shows_pods, namespace=self.namespace)
+        return run_query(self, query, session, cancel, shows_notes=False)  # the empty table has that note
+
+    def show_result(self, result: ChangesResult) -> None:
+        self._loaded = result
+        rows = result.change_set.listed
+        self.table.empty = tr("No changes.")
+        if self.subject and not self._opened_from_pods:
+            self.table.empty = tr(
+                "No changes affect {name}. To specify a time, use --since.", name=self.subject
+            )
+        self.table.show(rows)
+        if self.subject and rows:
+            self.pane.display = True
+        count = plural(len(rows), "{count:,} change", "{count:,} changes", none="no changes")
+        since = moment_text(result.log.history.since, result.now)
+        self.mark_loaded(tr("{count} since {time}", count=count, time=since))
+        self.query_one(ListPanel).set_titles(HEADING, tr(":at TIME shows the cluster as it was"))
+        self.show_details()
+        note_results(self, [row.object.path for row in rows if row.object])
+        if caveats := log_caveats(result.log, result.now):
+            self.notices.warn(join(" ", caveats))
+
+    def show_details(self) -> None:
+        change = self.table.current
+        if not self.pane.display or change is None or self._loaded is None:
+            self.pane.show_titled(())
+            return
+        key = (change.first, change.number)
+        effect = self._effects.get(key) or text_lines(tr("Comparing connections."), tone="dim")
+        self.pane.show_titled(detail_lines(change, self._loaded.now) + effect, stay=True)
+
+        def show_effect(comparison: NetworkComparison | None) -> None:
+            self._effects[key] = effect_lines(comparison)
+            self.show_details()
+
+        if key not in self._effects:
+            self.run_task(
+                "effect",
+                lambda session, cancel: change_effect(session, change, cancel=cancel),
+                show_effect,
+                label=tr("comparing connections"),
+            )
+
+    def action_pods(self) -> None:
+        self.shows_pods = not self.shows_pods
+        self.load(fresh=True)
+
+    def object_of(self, row: ObjectChange) -> ObjectLookup:
+        return row.object
+
+    def raw_text(self) -> tuple[str, str]:
+        if self._loaded is None:
+            return "", "plain"
+        return json_text(to_json(self._loaded), indent=2), "plain"
+
+    def exact_commands(self) -> list[str]:
+        return [f"ko-tui changes {self._args()}".strip()]

@@ -1,0 +1,44 @@
+"""The part of the app that screens use. They cannot import the app, which imports them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.config import Settings
+    from ko_tui.screens.frame.app.session_holder import SessionHolder
+    from ko_tui.screens.frame.app.timing import Timing
+    from ko_tui.terminal.key_order import KeyOrder
+    from ko_tui.widgets.input_history import InputHistory
+
+
+class AppState(Protocol):
+    """State that all screens share. ``KoTuiApp`` implements and documents it."""
+
+    settings: Settings
+    timing: Timing
+    dashboard: bool
+    session_holder: SessionHolder
+    key_order: KeyOrder
+    last_key_at: float
+    reopen: Callable[[str], Callable[[], Cluster]] | None
+    completion_names: dict[str, list[str]]
+    requested_names: set[str]
+    command_history: InputHistory
+    trace_history: InputHistory
+    demo_faults_seen: set[int]
+    save_folder: Path
+
+    def choose_theme(self, name: str) -> bool: ...
+
+    def change_context(self, name: str) -> None: ...
+
+    def change_time(self, earlier: Cluster | None) -> None: ...
+
+    def copy(self, text: str) -> str: ...
+
+    def toggle_mouse(self) -> bool: ...

@@ -1,0 +1,49 @@
+"""Keys that no widget or binding handled."""
+
+from __future__ import annotations
+
+from textual.events import Key
+
+from ko_tui.i18n import tr
+from ko_tui.screens.frame.worker import WorkerScreen
+from ko_tui.widgets.commands import SCREEN_MODES
+from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.textual_compat import bound_actions
+
+
+def handle_stray_key(screen: WorkerScreen, event: Key) -> bool:
+    """Pass a key to the open prompt, which a click has taken the focus from. Return whether the prompt used it.
+
+    If the prompt is closed, show why the key has no effect.
+    """
+    prompt = next(iter(screen.query(PromptLine)), None)
+    if prompt is None:  # the screen is not composed yet
+        return False
+    if not prompt.sign:
+        if reason := _why_no_effect(screen, event):
+            screen.notices.explain_key(reason)
+        return False
+    if event.key == "escape":
+        prompt.close(submitted=False)
+        return True
+    if event.is_printable and event.character:
+        prompt.insert(event.character)
+        screen.set_focus(prompt.field)
+        return True
+    return False
+
+
+def _why_no_effect(screen: WorkerScreen, event: Key) -> str:
+    """Return why a printable key has no effect; "" for other keys, and for one that has a command."""
+    key = event.character or ""
+    if not event.is_printable or key.isspace() or event.key in screen.active_bindings:
+        return ""
+    if bound_actions(screen, event.key) and screen.ko.dashboard:
+        return tr("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
+    if key.isdecimal():
+        return tr(
+            "No tab {key}. The tabs are 1 to {last}.",
+            key=key,
+            last=max(screen_mode.key for screen_mode in SCREEN_MODES),
+        )
+    return tr("{key} has no effect on this screen. Press ? for its keys.", key=key)

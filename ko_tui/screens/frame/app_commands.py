@@ -1,0 +1,104 @@
+"""Commands that work the same on every screen and affect the whole app: help, theme, context, time."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ko_tui.i18n import tr
+from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.screens.frame.help import help_lines
+from ko_tui.screens.frame.navigator import Navigator
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+
+
+class AppCommands:
+    """Runs those commands for the screen on which they are given."""
+
+    def __init__(self, screen: ContentScreen, navigator: Navigator) -> None:
+        self._screen = screen
+        self._navigator = navigator
+        self._notices = screen.notices
+
+    def action_command_line(self) -> None:
+        open_command_prompt(self._screen)
+
+    def action_help(self) -> None:
+        self._screen.show_text("help", lines=help_lines(self._screen))
+
+    def action_pick_namespace(self) -> None:
+        open_command_prompt(self._screen, "ns ")
+
+    def take_pick_namespace(self, namespace: str) -> None:
+        """Show a namespace in Pods; with ``all``, every namespace."""
+        self._navigator.begin_visit("pods", "/" if namespace == "all" else f"-n {namespace}")
+
+    def action_pick_theme(self) -> None:
+        self._screen.app.action_change_theme()
+
+    def take_pick_theme(self, name: str) -> None:
+        if name and self._screen.ko.choose_theme(name):
+            self._notices.show(tr("Theme: {theme}.", theme=name), "good")
+        else:
+            names = ", ".join(["ansi", *sorted(self._screen.app.available_themes)])
+            self._notices.warn(tr("Unknown theme: {theme}. Themes: {names}", theme=name, names=names))
+
+    def action_toggle_mouse(self) -> None:
+        if self._screen.ko.toggle_mouse():
+            self._notices.show(tr("Mouse support on."), "good")
+        else:
+            self._notices.show(tr("Mouse support off: select text with the terminal."), "good")
+
+    def action_at(self) -> None:
+        """Prompt for an earlier time; if one is shown, return to the present."""
+        if self._screen.ko.session_holder.earlier is None:
+            open_command_prompt(self._screen, "at ")
+        else:
+            self._screen.ko.change_time(None)
+
+    def take_at(self, time: str) -> None:
+        """Show the OVN databases of an earlier time on all screens."""
+        ko = self._screen.ko
+
+        def open_earlier(session: Cluster, cancel: Cancel) -> Cluster:
+            # The first paint must not wait for the backend.
+            from ko_tui.backend.model.database_log.past_state import cluster_at
+
+            return cluster_at(ko.session_holder.present or session, time, cancel=cancel)
+
+        self._screen.run_task("at", open_earlier, ko.change_time, label=tr("reading the database logs"))
+
+    def action_pick_context(self) -> None:
+        if self._screen.ko.reopen is None:
+            self._notices.warn(tr("Usage: :ctx NAME"))
+        else:
+            open_command_prompt(self._screen, "ctx ")
+
+    def take_pick_context(self, name: str) -> None:
+        """Open another cluster. The name is checked before the current session is closed."""
+        from ko_tui.screens.frame.prompt.completion_names import (
+            read_names,  # the first paint must not wait for the backend
+        )
+
+        ko = self._screen.ko
+        if not name or ko.reopen is None:
+            self.action_pick_context()
+            return
+        self._screen.run_task(
+            "contexts",
+            partial(read_names, "context"),
+            partial(self._change_context, name),
+            on_error=lambda _error: ko.change_context(name),  # opening it reports the unreadable kubeconfig
+        )
+
+    def _change_context(self, name: str, contexts: list[str]) -> None:
+        self._screen.ko.completion_names["context"] = contexts
+        if name in contexts:
+            self._screen.ko.change_context(name)
+        else:
+            names = ", ".join(contexts)
+            self._notices.warn(tr("Unknown context: {context}. Contexts: {names}", context=name, names=names))

@@ -1,0 +1,247 @@
+"""The base class of every full screen: its frame, its parts, and the events that it passes to them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any, ClassVar
+
+from textual import events, on
+from textual.app import ComposeResult
+from textual.containers import Vertical
+from textual.widget import Widget
+
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+from ko_tui.render.glyphs import glyphs
+from ko_tui.screens.frame.app_commands import AppCommands
+from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.screens.frame.error_banner import ErrorBanner
+from ko_tui.screens.frame.exporter import Exporter
+from ko_tui.screens.frame.inspector import Inspector
+from ko_tui.screens.frame.list_search import FILTER_SIGN, ListSearch
+from ko_tui.screens.frame.loader import Loader
+from ko_tui.screens.frame.navigator import Navigator
+from ko_tui.screens.frame.prompt.command_prompt import COMMAND_SIGN, parse_command
+from ko_tui.screens.frame.title_line import TitleLine
+from ko_tui.screens.registry import keys_of
+from ko_tui.util.clock import now
+from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar
+from ko_tui.widgets.commands import EVERYWHERE, Command, bindings
+from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.past_banner import past_banners
+from ko_tui.widgets.prompt import Candidates, PromptLine
+from ko_tui.widgets.side_pane import SidePane
+from ko_tui.widgets.textual_compat import clear_rendered_lines, release_removed_widgets
+
+# These keys work without content, so they do not wait for the first load.
+FREE_KEYS = frozenset("12345678q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}
+# A dashboard may hang on a wall, where anyone can press keys.
+DISABLED_ON_DASHBOARD = frozenset({"go", "command_line", "save", "copy"})
+
+
+class BaseScreen(ContentScreen):
+    """A full screen. A subclass implements :meth:`body` and the methods of ContentScreen that it needs.
+
+    A command ``X`` in ``commands`` runs ``action_X()``, or ``take_X(args)`` if it is typed with arguments.
+    """
+
+    commands: ClassVar[tuple[Command, ...]] = ()
+    BINDINGS = bindings(EVERYWHERE)
+    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (110, "-wide")]
+    enter_hint = ""  # what Enter does on a line, for the key bar
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        if "commands" in vars(cls) and "BINDINGS" not in vars(cls):
+            cls.BINDINGS = bindings(cls.commands)
+        super().__init_subclass__(**options)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.title_line = TitleLine(self)
+        self.error_banner = ErrorBanner(self)
+        self.loader = Loader(self, self.error_banner)
+        self.navigator = Navigator(self)
+        self.list_search = ListSearch(self)
+        self.inspector = Inspector(self)
+        self.app_commands = AppCommands(self, self.navigator)
+        self.add_commands(
+            self.loader, self.navigator, self.list_search, self.inspector, self.app_commands, Exporter(self)
+        )
+
+    def add_commands(self, *parts: object) -> None:
+        """Adopt the ``action_*`` and ``take_*`` methods of ``parts``, except those that the screen has itself."""
+        for part in parts:
+            for name in vars(type(part)):
+                if name.startswith(("action_", "take_")) and not hasattr(self, name):
+                    setattr(self, name, getattr(part, name))
+
+    def body(self) -> Iterable[Widget]:
+        """Yield the widgets between the bars."""
+        return ()
+
+    def set_up(self) -> None:
+        """Prepare the widgets once they are mounted. Override this instead of ``on_mount``."""
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        """Return (key, effect) for the keys that the focused widget handles. They come first in the key bar."""
+        if isinstance(self.focused, SidePane):
+            return (("j k", tr("scroll")), ("tab", tr("back to the list")))
+        return (("enter", self.enter_hint),) if self.enter_hint else ()
+
+    def first_keys(self) -> dict[str, str]:
+        """Return the first key of each active shortcut, by its id."""
+        return {name: keys[0] for name, keys in keys_of(self).items()}
+
+    def typing_hints(self) -> Sequence[tuple[str, str]]:
+        """Return the keys that replace all others in the key bar while the prompt is open."""
+        return self.prompt.hints()
+
+    def activate_line(self) -> None:
+        """Handle Enter on the current line. Most screens open its object."""
+        self.notices.explain_key(tr("This line cannot be opened."))
+
+    def prompt_submitted(self, sign: str, text: str) -> None:
+        """Handle the text of a prompt that the screen opened with its own ``sign``."""
+
+    def load(self, *, fresh: bool = False) -> None:
+        self.loader.fetch(fresh=fresh)
+
+    def mark_loaded(self, count_text: str, taken_at: float | None = None) -> None:
+        """Show the count and time (by default now) of a new result in the title, and clear the error."""
+        self.count_text = count_text
+        self.taken_at = now() if taken_at is None else taken_at
+        self.error_banner.clear()
+        self.update_title()
+
+    def update_title(self) -> None:
+        if self.is_attached and self.is_current and self.children:
+            self.title_line.draw(paused=self.loader.paused)
+            self.error_banner.draw()
+
+    def tasks_changed(self) -> None:
+        self.release_keys()
+        if self.is_attached:
+            self.update_title()
+
+    def filter_changed(self, text: str) -> None:
+        self.list_search.apply(text)
+
+    def run_line(self, line: str) -> None:
+        """Run a line as if it was typed after ``:``."""
+        # The first paint must not wait for the backend.
+        from ko_tui.screens.frame.prompt.command_line import run_command, run_word
+
+        typed = parse_command(self, line)
+        if typed is None:
+            return
+        try:
+            if typed.command is None:
+                run_word(self, typed.name, typed.line)
+            else:
+                self.ko.command_history.add(typed.line)
+                run_command(self, typed.node, typed.command, typed.name, typed.args)
+        except UsageError as error:
+            self.notices.show_error(error)
+
+    async def action_back(self) -> None:
+        await self.navigator.back()
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        return not (self.ko.dashboard and action in DISABLED_ON_DASHBOARD)
+
+    def registered(self) -> None:
+        self.ko.key_order.hold(self, FREE_KEYS)
+
+    def compose(self) -> ComposeResult:
+        if not self.ko.dashboard:
+            yield ModeBar(self.mode)
+        yield CrumbBar()
+        yield from past_banners(self.ko.session_holder.earlier, can_return=not self.ko.dashboard)
+        yield Banner()
+        with Vertical(id="body"):
+            yield from self.body()
+        yield Candidates()
+        yield PromptLine()
+        yield KeyBar()
+
+    def on_mount(self) -> None:
+        self.set_class(glyphs().line == "-", "-ascii")
+        self.title_line.start()
+        self.screen_layout_refresh_signal.subscribe(self, self._redraw_dialog)
+        if self.AUTO_FOCUS != "":
+            self.focus_list()  # not after the first load: by then the user may be typing
+        self.loader.start()
+        self.set_up()
+
+    def _redraw_dialog(self, _screen: object) -> None:
+        """Redraw a dialog that opened before this screen was laid out, because this screen shows through it."""
+        if self.is_attached and self.app.screen_stack and self.app.screen is not self:
+            self.app.screen.refresh()
+
+    def on_screen_resume(self) -> None:
+        self.update_title()
+        self.call_after_refresh(self.query_one(KeyBar).lay_out)
+        if self.typing:  # the prompt was opened below a dialog
+            self.set_focus(self.prompt.field)
+        else:
+            self.deliver_held_results()
+        self.loader.resume()
+
+    def on_screen_suspend(self) -> None:
+        self.ko.key_order.release(self)
+        for prompt in self.query(PromptLine):
+            prompt.clear_feedback()
+        for view in self.query(LineView):
+            clear_rendered_lines(view)
+
+    def on_unmount(self) -> None:
+        self.ko.key_order.release(self)
+        for topic in list(self.tasks):
+            self.cancel_task(topic)
+        release_removed_widgets()
+
+    def on_paste(self, event: events.Paste) -> None:
+        """Explain pasted text of several lines, even if it was pasted into a field."""
+        if len(event.text.strip().splitlines()) > 1:
+            event.stop()
+            self.prompt.close(submitted=False)
+            self.inspector.explain(event.text)
+
+    def on_line_view_moved(self, event: LineView.Moved) -> None:
+        event.stop()
+        if event.view.has_focus:  # output that arrives in another view moves its cursor too
+            self.prompt.clear_feedback(event.time)
+        if event.view is self.list_view():
+            self.show_details()
+
+    def on_line_view_chosen(self, event: LineView.Chosen) -> None:
+        event.stop()
+        self.activate_line()
+
+    @on(PromptLine.Changed)
+    def _filter_while_typing(self, event: PromptLine.Changed) -> None:
+        event.stop()
+        if event.sign == FILTER_SIGN:
+            self.is_own_filter = True
+            self.filter_changed(event.text)
+
+    @on(PromptLine.Submitted)
+    def _submit_prompt(self, event: PromptLine.Submitted) -> None:
+        event.stop()
+        self.focus_list()
+        self.deliver_held_results()
+        if event.sign == FILTER_SIGN:
+            self.filter_changed(event.text)
+        elif event.sign == COMMAND_SIGN:
+            self.run_line(event.text)
+        else:
+            self.prompt_submitted(event.sign, event.text)
+
+    @on(PromptLine.Closed)
+    def _cancel_prompt(self, event: PromptLine.Closed) -> None:
+        event.stop()
+        if event.sign == FILTER_SIGN:
+            self.filter_changed("")
+        if not self.typing:  # it may have been opened again
+            self.focus_list()
+        self.deliver_held_results()

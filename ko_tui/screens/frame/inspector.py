@@ -1,0 +1,123 @@
+"""Commands that open more about something: the object or logs behind a line, or an explanation of a text."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from ko_tui.i18n import tr
+from ko_tui.render.folding import FRAME
+from ko_tui.render.lines import Line
+from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
+from ko_tui.screens.frame.prompt.file_names import expand_home
+from ko_tui.screens.registry import make_screen
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.ovn.object_ref import ObjectRef
+    from ko_tui.screens.frame.links import ObjectLookup
+
+
+class Inspector:
+    """Opens objects, logs and explanations from a screen."""
+
+    def __init__(self, screen: ContentScreen) -> None:
+        self._screen = screen
+
+    def action_object(self) -> None:
+        self.open_object(self._screen.current_object())
+
+    def open_object(self, lookup: ObjectLookup) -> None:
+        """Show a Kubernetes object as YAML, or the northbound row if it has no such object."""
+        if lookup is None:
+            self._show_manifest(None)
+            return
+        self._screen.run_task(
+            "object-yaml",
+            partial(_find_manifest, lookup),
+            self._show_manifest,
+            label=tr("finding the object"),
+            opens_screen=True,
+        )
+
+    def _show_manifest(self, title_and_text: tuple[str, str] | None) -> None:
+        if title_and_text is None:
+            self._screen.notices.warn(tr("No object for this line."))
+        else:
+            self._screen.show_text(*title_and_text)
+
+    def action_logs(self) -> None:
+        """Follow the logs of the daemons that connect pods on the current line's node."""
+        screen = self._screen
+        if node := screen.current_node():
+            screen.app.push_screen(make_screen("logs", screen.mode, node, screen.current_port()))
+        else:
+            screen.notices.warn(tr("No node on this line."))
+
+    def action_explain(self) -> None:
+        open_command_prompt(self._screen, "explain ")
+
+    def take_explain(self, argument: str) -> None:
+        """Explain a term of OVN, or the text of a file."""
+        # The first paint must not wait for the backend.
+        from ko_tui.backend.commands.explain.terms import is_term, unreadable_error
+
+        term = argument.strip("'\"")
+        if is_term(term):
+            self._screen.run_task(
+                "explain",
+                partial(_term_lines, term),
+                lambda lines: self._screen.show_text(term, lines=lines),
+                on_error=lambda _error: self._screen.show_text(term, lines=_term_lines(term, None, None)),
+                opens_screen=True,
+            )
+            return
+        try:
+            self.explain(Path(expand_home(argument)).read_text("utf-8", "replace"))
+        except OSError as error:
+            self._screen.notices.show_error(unreadable_error(argument, error))
+
+    def explain(self, text: str) -> None:
+        """Explain output of OVN, Open vSwitch or a node, with the names of this cluster."""
+        width = self._screen.size.width - FRAME
+        self._screen.run_task(
+            "explain",
+            partial(_explain, text, width),
+            lambda explanation: self._show_explanation(text, *explanation),
+            label=tr("explaining"),
+            opens_screen=True,
+        )
+
+    def _show_explanation(self, text: str, lines: list[Line], objects: Mapping[str, ObjectRef]) -> None:
+        screen = self._screen
+        if lines:
+            screen.app.push_screen(make_screen("explanation", screen.mode, text, lines, objects))
+        else:
+            screen.notices.warn(tr("This text cannot be explained."))
+
+
+def _find_manifest(lookup: ObjectLookup, session: Cluster, _cancel: Cancel) -> tuple[str, str] | None:
+    from ko_tui.backend.model.facts.manifests import (
+        read_manifest,  # the first paint must not wait for the backend
+    )
+
+    reference = lookup(session) if callable(lookup) else lookup
+    return read_manifest(session, reference) if reference is not None else None
+
+
+def _explain(
+    text: str, width: int, session: Cluster, _cancel: Cancel
+) -> tuple[list[Line], Mapping[str, ObjectRef]]:
+    from ko_tui.screens.flows.output_explainer import explain_output  # as above
+
+    return explain_output(session, text, width)
+
+
+def _term_lines(term: str, session: Cluster | None, _cancel: Cancel | None) -> list[Line]:
+    from ko_tui.screens.flows.output_explainer import explain_term_in  # as above
+
+    return explain_term_in(session, term)

@@ -1,0 +1,93 @@
+"""Jumps from a row of one feature to the screen of another."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.model.flows.logical import datapaths
+from ko_tui.backend.model.flows.pipeline import TracedFlows
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.dataflow import omitted_tables
+from ko_tui.ovn.output.dump_flows import logical_keys
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.registry import make_screen
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.model.flows.logical import DatapathInfo
+    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.trace.request import TraceRequest
+    from ko_tui.ovn.explain.model import ExplainedStage
+
+
+def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
+    """Trace a packet, and open the result."""
+
+    def trace(session: Cluster, cancel: Cancel) -> TraceResult:
+        from ko_tui.backend.paths.trace.whole import trace_request  # loads the simulator
+
+        return trace_request(session, request, cancel=cancel)
+
+    screen.run_task(
+        "trace",
+        trace,
+        lambda result: screen.app.push_screen(make_screen("trace result", result)),
+        label=tr("tracing"),
+        opens_screen=True,
+    )
+
+
+def open_traced_flows(screen: BaseScreen, selected: ExplainedStage, stages: Sequence[ExplainedStage]) -> None:
+    """Open the datapath of a stage on its flow, with all flows marked that the packet matched there."""
+    uuids = [selected.stage.uuid]
+    omitted: set[tuple[str, int]] = set()
+    for index, stage in enumerate(stages):
+        if stage.datapath == selected.datapath:
+            uuids.append(stage.stage.uuid)
+            omitted.update((stage.pipeline, table) for table in omitted_tables(stages, index))
+    traced = TracedFlows(uuids, omitted)
+
+    def show(datapaths: Sequence[DatapathInfo]) -> None:
+        for datapath in datapaths:
+            if selected.datapath in (datapath.name, datapath.uuid):
+                screen.app.push_screen(make_screen("flows", datapath, selected.stage.name, traced=traced))
+                return
+        screen.notices.warn(tr("The datapath of this flow is not known."))
+
+    screen.run_task(
+        "jump",
+        lambda session, _cancel: datapaths(session).value,
+        show,
+        label=tr("looking for its datapath"),
+        opens_screen=True,
+    )
+
+
+def open_logical_flow(screen: BaseScreen, match: str, stage: str, uuid: str) -> None:
+    """Go to the logical flow ``uuid`` of ``stage``, in the datapath that the OpenFlow ``match`` selects."""
+
+    def visit(datapath: str) -> None:
+        if datapath:
+            screen.navigator.begin_visit("pipeline", f"{datapath} {stage} /{uuid}")
+        else:
+            screen.notices.warn(tr("The datapath of this flow is not known."))
+
+    screen.run_task(
+        "jump",
+        lambda session, _cancel: _find_datapath(session, match, stage),
+        visit,
+        label=tr("looking for its datapath"),
+        opens_screen=True,
+    )
+
+
+def _find_datapath(session: Cluster, match: str, stage: str) -> str:
+    """Return the datapath that an OpenFlow match selects, else the first one that has the stage, else ""."""
+    tunnel_key = logical_keys(match).get("metadata")
+    kind = "router" if stage.startswith("lr_") else "switch"
+    of_kind = [datapath for datapath in datapaths(session).value if datapath.kind == kind]
+    selected = [datapath for datapath in of_kind if datapath.tunnel_key == tunnel_key]
+    return next((datapath.name for datapath in selected or of_kind), "")

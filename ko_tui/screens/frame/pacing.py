@@ -1,0 +1,36 @@
+"""When a screen may refresh by itself.
+
+An idle screen makes at most 60 execs a minute; ``status/schedule.py`` has the rates of those that check the nodes.
+Screens whose every refresh costs an exec or a request make at most 12, with ``ContentScreen.idle_interval``.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.util.clock import now
+
+if TYPE_CHECKING:
+    from ko_tui.screens.frame.content import ContentScreen
+    from ko_tui.screens.frame.worker import WorkerScreen
+
+IDLE_AFTER_SECONDS = 30.0  # without a key
+
+
+def busy_seconds(screen: WorkerScreen) -> float:
+    """Return for how long refreshes pause because the API server has responded with 429."""
+    return screen.session.busy_for if screen.session is not None else 0.0
+
+
+def seconds_until_due(screen: ContentScreen, loaded_at: float) -> float:
+    """Return how much longer an automatic refresh must wait, if the last one began at ``loaded_at``."""
+    is_idle = now() - screen.ko.last_key_at >= IDLE_AFTER_SECONDS
+    return max(busy_seconds(screen), loaded_at + screen.idle_interval() - now() if is_idle else 0.0)
+
+
+def is_shown(screen: WorkerScreen) -> bool:
+    """Return whether a screen's content is in sight. Textual's ``is_current`` also holds below an opaque screen."""
+    if not screen.is_current:
+        return False
+    top = screen.app.screen
+    return top is screen or top.is_modal or getattr(top, "shows_screen_below", False)

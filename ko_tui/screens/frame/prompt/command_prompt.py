@@ -1,0 +1,54 @@
+"""The ``:`` prompt: opening it, and finding the command that a typed line names."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from textual.dom import DOMNode
+
+from ko_tui.screens.frame.content import ContentScreen
+from ko_tui.screens.frame.demo_guide import suggested_commands
+from ko_tui.screens.registry import commands_here
+from ko_tui.widgets.commands import EVERYWHERE, Command, by_colon
+
+COMMAND_SIGN = ":"
+
+
+class TypedCommand(NamedTuple):
+    """A line with its alias expanded. ``command`` is None if the screen has none of this name.
+
+    ``node`` is the widget or screen that declares the command.
+    """
+
+    line: str
+    name: str
+    args: str
+    command: Command | None
+    node: DOMNode
+
+
+def open_command_prompt(screen: ContentScreen, text: str = "") -> None:
+    """Open the prompt with ``text`` already typed."""
+    from ko_tui.screens.frame.prompt.completion import (
+        completer,  # the first paint must not wait for the backend
+    )
+
+    history = [*screen.ko.command_history.lines(), *suggested_commands(screen)]
+    screen.prompt.open(COMMAND_SIGN, text, history=history, completer=completer(screen, screen.file_suffixes))
+
+
+def parse_command(screen: ContentScreen, line: str) -> TypedCommand | None:
+    """Return the command of a line, which may be pasted from a shell; None for an empty line."""
+    line = line.strip().removeprefix("ko-tui ").removeprefix("kubectl ko ").lstrip()
+    name, _, args = line.partition(" ")
+    if not name:
+        return None
+    aliases = screen.ko.settings.aliases
+    if name in aliases:
+        name, _, args = f"{aliases[name]} {args}".strip().partition(" ")
+        line = f"{name} {args}"
+    available = commands_here(screen)
+    command = by_colon(name, [command for _, command in available]) or by_colon(name, EVERYWHERE)
+    nodes = {declared.id: node for node, declared in available}
+    node = nodes.get(command.id, screen) if command is not None else screen
+    return TypedCommand(line, name, args.strip(), command, node)

@@ -1,0 +1,136 @@
+"""Base classes for screens with one table, with or without a pane of details."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from textual.containers import Container
+from textual.widget import Widget
+
+from ko_tui.i18n import N_, tr
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.widgets.commands import Command
+from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.side_pane import SidePane
+
+if TYPE_CHECKING:
+    from ko_tui.screens.frame.links import ObjectLookup
+
+R = TypeVar("R")  # the type of a row
+BORDER_LINES = 2  # of a panel
+
+
+def filter_command(prefix: str, summary: str = N_("Filter: text, ~regex or !text")) -> Command:
+    """Return the command ``PREFIX.filter``, which filters the table of a screen."""
+    return Command(f"{prefix}.filter", Shortcut.FILTER, summary, N_("/filter"))
+
+
+def pane_command(prefix: str) -> Command:
+    """Return the command ``PREFIX.pane``, which moves the focus between the table and its details."""
+    return Command(
+        f"{prefix}.pane", Shortcut.PANE, N_("Switch between list and details"), action="other_pane"
+    )
+
+
+class TableScreen(BaseScreen, Generic[R]):
+    """A screen with one table. Subclasses implement :meth:`open_row` and :meth:`object_of`."""
+
+    @property
+    def table(self) -> LineTable[R]:
+        return self.query_one(LineTable)
+
+    def open_row(self, row: R) -> None:
+        """Open what a row stands for (Enter)."""
+
+    def object_of(self, row: R) -> ObjectLookup:
+        """Return the object behind a row, or a function that finds it."""
+        return None
+
+    def selected_row(self) -> R | None:
+        """Return the row under the cursor. If there is none, show a warning and return None."""
+        if self.table.current is None:
+            self.notices.warn(tr("No row selected."))
+        return self.table.current
+
+    def activate_line(self) -> None:
+        if (row := self.selected_row()) is not None:
+            self.open_row(row)
+
+    def current_object(self) -> ObjectLookup:
+        return self.object_of(self.table.current) if self.table.current is not None else None
+
+    def current_node(self) -> str:
+        return getattr(self.table.current, "node", "")
+
+    def current_port(self) -> str:
+        return getattr(self.table.current, "lsp", "")
+
+
+class DetailsScreen(TableScreen[R]):
+    """A table with a pane for the details of the current row. The pane starts closed."""
+
+    _pane_was_open = False
+
+    def panes(self, table: LineTable[R], details: SidePane, title: str = "") -> Iterable[Widget]:
+        """Yield the table and the pane, side by side or stacked as the width allows."""
+        details.display = False
+        with Container(classes="panes"):
+            yield ListPanel(table, title=title)
+            yield details
+
+    @property
+    def is_stacked(self) -> bool:
+        """Whether the pane is below the table, as it is on a narrow terminal and for a short table."""
+        return self.has_class("-narrow") or self.has_class("-stacked")
+
+    def share_height(self) -> None:
+        """Give a stacked pane the lines that the table does not need."""
+        is_open = self.pane.display
+        if is_open and not self._pane_was_open:  # an open pane does not move
+            self.set_class(0 < len(self.table.order) <= self.size.height // 3, "-stacked")
+        self._pane_was_open = is_open
+        height = None
+        if is_open and self.is_stacked:
+            height = self.table.wanted_height(self.size.height) + BORDER_LINES
+        self.query_one(ListPanel).styles.max_height = height
+
+    def close_pane(self) -> None:
+        """Close the pane and focus the table."""
+        self.pane.display = False
+        self.share_height()
+        self.table.focus()
+
+    def mark_loaded(self, count_text: str, taken_at: float | None = None) -> None:
+        super().mark_loaded(count_text, taken_at)
+        self.share_height()
+
+    def on_resize(self) -> None:
+        self.call_after_refresh(self.share_height)
+
+    def activate_line(self) -> None:
+        if self.pane.display:
+            self.notices.explain_key(
+                tr("The details are open and follow the cursor. Press Tab to scroll them.")
+            )
+        elif self.selected_row() is not None:
+            self.action_details()
+
+    def action_details(self) -> None:
+        self.pane.display = not self.pane.display
+        self.share_height()
+        self.show_details()
+        self.table.keep_cursor_in_sight()
+
+    def action_other_pane(self) -> None:
+        if not self.pane.display:
+            self.action_details()
+        (self.table if self.focused is self.pane else self.pane).focus()
+
+    async def action_back(self) -> None:
+        if self.focused is self.pane or (self.pane.display and self.has_class("-narrow")):
+            self.close_pane()
+        else:
+            await super().action_back()

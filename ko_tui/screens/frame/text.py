@@ -1,0 +1,101 @@
+"""Screens that show a fixed text, such as raw output, help, or shell commands."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import ClassVar
+
+from textual.widget import Widget
+
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.folding import FRAME
+from ko_tui.render.highlight import colour_for
+from ko_tui.render.lines import Line
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.widgets.commands import Command
+from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.text_view import TextView
+
+FIND = Command("text.filter", Shortcut.FILTER, N_("Find; n: next, N: previous"), N_("/find"), action="filter")
+SCANNED_LINES = 1000  # a text can have millions of lines, so only this many are inspected
+_HEADINGS = {"help": N_("Keys and commands"), "raw": N_("Raw output")}  # by crumb
+
+
+class TextScreen(BaseScreen):
+    """A text of any length: ``lines``, or else ``text`` in a language of ``render.highlight``."""
+
+    transient = True
+    heading = ""  # the title of the panel, if it is not the crumb
+    commands: ClassVar[tuple[Command, ...]] = (FIND,)
+
+    def __init__(
+        self,
+        mode: str,
+        title: str,
+        text: str = "",
+        language: str = "plain",
+        *,
+        lines: Sequence[Line] | None = None,
+    ) -> None:
+        super().__init__()
+        self.mode = mode
+        self.crumb = title
+        self.text = text
+        self.language = language
+        self.lines = lines
+
+    def body(self) -> Iterable[Widget]:
+        view = TextView(id="text")
+        if self.lines is not None:
+            view.unfolded = self.lines
+        else:
+            view.texts = self.text.rstrip("\n").split("\n")
+            if self.language != "plain":
+                view.colour = colour_for(self.language)  # type: ignore[arg-type]
+        yield ListPanel(view, title=self.heading or _HEADINGS.get(self.crumb, self.crumb))
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        """Return the keys for reading long lines, if any line is cut off."""
+        texts = (text for view in self.query(TextView) for text in view.texts[:SCANNED_LINES])
+        is_cut = any(len(text) > self.app.size.width - FRAME for text in texts)
+        return (("h l", tr("sideways")), ("y", tr("copy the line"))) if is_cut else ()
+
+    def load(self, *, fresh: bool = False) -> None:
+        if self.topic:
+            super().load(fresh=fresh)
+        else:
+            for view in self.query(TextView):  # none if the screen is not composed yet
+                self.count_text = line_count_text(view.line_count())
+        self.update_title()
+
+    def action_refresh(self) -> None:
+        if self.topic:
+            self.loader.action_refresh()
+        else:
+            self.notices.explain_key(
+                tr("This text does not change. Press Esc, then r to refresh its screen.")
+            )
+
+
+class CommandsScreen(TextScreen):
+    """Shell commands, which are folded on the screen and copied whole."""
+
+    heading = N_("Shell commands")
+
+    def __init__(self, mode: str, commands: Sequence[str]) -> None:
+        lines: list[Line] = [[(line, "dim" if line.startswith("#") else "")] for line in commands]
+        super().__init__(mode, N_("commands"), lines=lines)
+        self._command_count = len(commands)
+
+    def load(self, *, fresh: bool = False) -> None:
+        self.count_text = line_count_text(self._command_count)
+        self.update_title()
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (("y", tr("copy the command")), ("s", tr("save all")))
+
+
+def line_count_text(count: int) -> str:
+    """Return a text such as "12 lines"."""
+    return plural(count, "{count:,} line", "{count:,} lines")

@@ -1,0 +1,99 @@
+"""Network policies and security groups: which pods each selects, and what it allows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, ClassVar
+
+from textual.widget import Widget
+
+from ko_tui.backend.commands.whois.owners import Owner, read_index
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
+from ko_tui.backend.network.policies.selected_pods import selected_pods
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.columns import Column
+from ko_tui.render.lines import Line, points, section, text_lines
+from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
+from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.side_pane import SidePane
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.screens.frame.links import ObjectLookup
+
+
+class PoliciesScreen(DetailsScreen["Owner"]):
+    """NetworkPolicies and cluster-wide policies."""
+
+    mode = "netpol"
+    enter_hint = N_("details")
+    topic = "policies"
+    activity = N_("listing policies")
+    heading = N_("Policies, with what they select and allow")
+    kinds: ClassVar[tuple[str, ...]] = POLICY_KINDS[:-1]
+    commands: ClassVar[tuple[Command, ...]] = (
+        Command("policies.details", Shortcut.DETAILS, N_("Toggle details pane")),
+        object_command("policies"),
+        filter_command("policies"),
+        pane_command("policies"),
+    )
+
+    def body(self) -> Iterable[Widget]:
+        columns: list[Column[Owner]] = [
+            Column(N_("KIND"), lambda policy: policy.ref.kind, "dim", 13, 26, rank=1),
+            Column(N_("NAME"), lambda policy: policy.name, "name", 16, 50, middle=True),
+            Column(N_("SELECTS"), lambda policy: policy.selects, "", 20, 60),
+            Column(N_("RULES"), lambda policy: "; ".join(policy.rules), "", 30, 200, is_answer=True),
+        ]
+        empty = tr("Waiting for the policies.")
+        yield from self.panes(
+            LineTable(columns, identity=lambda policy: policy.name, empty=empty),
+            SidePane(id="policy", title=tr("Details")),
+            self.heading,
+        )
+
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Owner]:
+        index = read_index(session)
+        self.report_caveats(cancel, index.problems)
+        return [owner for owner in index.owners if owner.ref.kind in self.kinds]
+
+    def show_result(self, result: list[Owner]) -> None:
+        self.table.empty = (
+            tr("None among the objects that could be read.") if self.caveats else tr("The cluster has none.")
+        )
+        self.table.show(result)
+        self.mark_loaded(plural(len(result), "{count} item", "{count:,} items"))
+        self.show_details()
+
+    def show_details(self) -> None:
+        policy = self.table.current
+        if policy is None or not self.pane.display:
+            self.pane.show_titled(())
+            return
+        title: Line = [(f"{policy.ref.kind} ", "dim"), (policy.name, "strong")]
+        lines = [
+            title,
+            *section(tr("Selects"), text_lines(policy.selects))[1:],
+            *section(tr("Rules"), points(policy.rules)),
+        ]
+        self.pane.show_titled(lines)
+
+        self.run_task(
+            "selected",
+            lambda session, _cancel: selected_pods(session, policy.ref),
+            lambda pods: self.pane.show_titled([*lines, *section(tr("Pods"), points(pods))], stay=True),
+        )
+
+    def object_of(self, row: Owner) -> ObjectLookup:
+        return row.ref
+
+
+class GroupsScreen(PoliciesScreen):
+    """Security groups of Kube-OVN."""
+
+    mode = "sg"
+    heading = N_("Security groups, with what they select and allow")
+    kinds = POLICY_KINDS[-1:]

@@ -1,0 +1,153 @@
+"""Keeping the network state of every endpoint current on the Pods screen."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from math import inf
+from typing import TYPE_CHECKING
+
+from textual.timer import Timer
+
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.render.lines import Piece
+from ko_tui.screens.frame.age import age_piece, is_old
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.pacing import busy_seconds, is_shown
+from ko_tui.screens.frame.tasks import short_switch_interval
+from ko_tui.util.clock import now
+from ko_tui.widgets.bars import age_text
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
+    from ko_tui.backend.model.finding import Finding
+
+# The parts that decide a state, in the order of their first reading, with the seconds between two readings.
+INTERVALS = {"ports": 0.5, "findings": 10.0, "connections": 1.0}
+RETRY_SECONDS = 60.0
+LOGIN_RETRY_SECONDS = 5.0
+OUTDATED_SECONDS = 5.0  # a small cluster is traced again sooner, so its rows do not flicker
+
+
+class StateReader:
+    """Reads the states while ``screen`` is in front, and passes them to ``show`` by endpoint key."""
+
+    def __init__(self, screen: BaseScreen, show: Callable[[dict[str, Finding]], None]) -> None:
+        self._screen = screen
+        self._show_states = show
+        self.survey: PodSurvey | None = None
+        self.parts_read: set[str] = set()
+        self._states: dict[str, Finding] = {}
+        self._visible: Sequence[str] = ()
+        self._waiting: dict[str, Timer] = {}  # the parts that a timer will read
+        self._lacks_login = False
+        self._age = ""  # of the states; "" while they are current
+
+    def read(self, part: str) -> None:
+        """Read a part of INTERVALS. Its first reading starts the next part; on a live cluster each one repeats."""
+        self._waiting.pop(part, None)
+        if not is_shown(self._screen) or (part in self.parts_read and busy_seconds(self._screen)):
+            self._read_later(part, 1)
+            return
+        self._screen.run_task(
+            part,
+            partial(self._read_in_thread, part),
+            lambda _: self._finished(part),
+            on_error=partial(self._failed, part),
+            on_progress=self._update,
+        )
+
+    def resume(self) -> None:
+        """Read the parts that the user has stopped."""
+        for part in INTERVALS:
+            if part not in self._screen.tasks and part not in self._waiting:
+                self.read(part)
+            if part not in self.parts_read:
+                return  # it starts the next part
+
+    def use_shared_traces(self) -> None:
+        """Read the connections without the usual delay if the Status screen has traced them."""
+        session = self._screen.session
+        if session is None or "connections" not in self._waiting:
+            return
+        from ko_tui.backend.commands.status.connection_cache import (
+            last_connections,
+        )  # not before the first paint
+
+        if last_connections(session) is not None:
+            self._waiting["connections"].stop()
+            self.read("connections")
+
+    def prefer(self, keys: Sequence[str]) -> None:
+        """Trace the connections of these endpoints before those of the others."""
+        self._visible = keys
+        if self.survey is not None:
+            self.survey.visible = keys
+
+    def _read_in_thread(self, part: str, session: Cluster, cancel: Cancel) -> None:
+        from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey  # not before the first paint
+
+        survey = self.survey = self.survey or PodSurvey()
+        survey.visible = self._visible
+        stages = {
+            "ports": survey.read_ports,
+            "findings": survey.read_findings,
+            "connections": survey.read_connections,
+        }
+        with short_switch_interval(), session.requiring_login():
+            stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.states()))
+
+    def _read_later(self, part: str, seconds: float) -> None:
+        self._waiting[part] = self._screen.set_timer(seconds, partial(self.read, part))
+
+    def _failed(self, part: str, error: KoError) -> None:
+        from ko_tui.backend.access.source import UnauthorizedError  # not before the first paint
+
+        if isinstance(error, UnauthorizedError):
+            self._lacks_login = True
+            self._screen.error_banner.show(error)
+        self._read_later(part, LOGIN_RETRY_SECONDS if self._lacks_login else RETRY_SECONDS)
+
+    def _finished(self, part: str) -> None:
+        if self._lacks_login:
+            self._lacks_login = False
+            self._screen.load(fresh=True)
+        if part == "ports" and part not in self.parts_read:
+            self.read("findings")
+        elif part == "findings" and part not in self.parts_read:
+            self._read_later("connections", self._screen.ko.timing.connections_delay)
+            self.use_shared_traces()
+        self.parts_read.add(part)
+        if self._screen.session is not None and self._screen.session.live:
+            self._read_later(part, INTERVALS[part])
+
+    def _update(self, states: dict[str, Finding]) -> None:
+        self._states = states
+        self._show()
+
+    def update_age(self) -> None:
+        """Show the states again if their age has changed. It is that of the oldest part."""
+        times = list(self.survey.read_at.values()) if self.survey is not None else []
+        read_at = min(times, default=0.0)
+        age = age_text(read_at) if is_old(self._screen.session, read_at) or self._awaits_traces() else ""
+        if age != self._age:
+            self._age = age
+            self._show()
+
+    def _awaits_traces(self) -> bool:
+        """Return whether a change in the cluster has not been traced for a while."""
+        if self.survey is None or not self.survey.is_outdated:
+            return False
+        return now() - self.survey.read_at.get("connections", inf) > OUTDATED_SECONDS
+
+    def _show(self) -> None:
+        from ko_tui.backend.commands.pod_states.port_states import with_age  # as above
+
+        self._show_states(with_age(self._states, self._age) if self._age else self._states)
+
+    def facts(self) -> list[Piece]:
+        """Return the age of stale states, for the title line."""
+        return [age_piece(tr("checked {age}", age=self._age), old=True)] if self._age else []

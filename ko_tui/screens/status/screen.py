@@ -1,0 +1,202 @@
+"""The on-call dashboard: a banner, four tiles, the problems and the last hour."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, ClassVar
+
+from textual.widget import Widget
+
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.finding import finding_page, finding_text
+from ko_tui.render.lines import plain
+from ko_tui.render.status.health import health_lines
+from ko_tui.screens.frame.age import is_old
+from ko_tui.screens.frame.demo_guide import note_results
+from ko_tui.screens.frame.links import object_named_in
+from ko_tui.screens.status.board import CHECKING, Board
+from ko_tui.screens.status.tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
+from ko_tui.util.clock import now
+from ko_tui.widgets.bars import age_text
+from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.text_view import TextView
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.status.overview import Overview, RecentChanges
+    from ko_tui.screens.frame.links import ObjectLookup
+
+CHANGE_SECONDS = 60.0  # between readings of the changes, each of which reads the whole northbound log
+TILES_WITH_TABLES = ("databases", "control", "nodes")
+MODES_BY_PART = {"pods": "pods", "hour": "changes"}
+
+
+class StatusScreen(OverviewScreen):
+    """The state of the cluster at a glance, refreshed every few seconds."""
+
+    VERTICAL_BREAKPOINTS = [(0, "-tiny"), (14, "-short"), (23, "-medium"), (32, "-roomy"), (44, "-tall")]
+    enter_hint = N_("open")
+    commands: ClassVar[tuple[Command, ...]] = (
+        Command(
+            "status.tables",
+            Shortcut.DETAILS,
+            N_("Show the tables of databases, components and nodes"),
+            N_("tables"),
+        ),
+        Command("status.pane", Shortcut.PANE, N_("Next tile or panel"), N_("tiles"), action="app.focus_next"),
+        PAUSE,
+        object_command("status"),
+        Command(
+            "status.logs",
+            Shortcut.LOGS,
+            N_("Follow the logs of the affected component"),
+            N_("logs"),
+            colon=("logs",),
+        ),
+        FIND,
+    )
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.board = Board()
+        self._changes: RecentChanges | None = None
+        self._changes_read_at = 0.0
+
+    def body(self) -> Iterable[Widget]:
+        yield self.board.set_class(self.ko.dashboard, "-dashboard")
+
+    def crumbs(self) -> Sequence[str]:
+        return (tr("dashboard") if self.ko.dashboard else "",)
+
+    @property
+    def view(self) -> TextView:
+        return self.board.problems
+
+    def list_view(self) -> LineView:
+        return self.board.problems
+
+    def load(self, *, fresh: bool = False) -> None:
+        super().load(fresh=fresh)
+        if fresh or now() - self._changes_read_at > CHANGE_SECONDS:
+            self._load_changes()
+
+    def _load_changes(self) -> None:
+        self._changes_read_at = now()
+        self.run_task("changes", _read_changes, self._show_changes)
+
+    def _show_changes(self, changes: RecentChanges | None) -> None:
+        self._changes = changes
+        self._draw()
+
+    def show_result(self, result: Overview) -> None:
+        if self.overview is not None and _differences(result) != _differences(self.overview):
+            self._load_changes()  # a write has probably caused or ended one
+        self.trace_connections(self._show_traced)
+        self._show_overview(result)
+        note_results(self, [entry.check.title for entry in self.board.entries])
+
+    def _show_overview(self, overview: Overview) -> None:
+        self.overview = overview
+        self.mark_loaded(self.count_text)
+        self._draw()
+
+    def _show_traced(self, overview: Overview) -> None:
+        self.overview = overview
+        self._draw()
+
+    def _draw(self) -> None:
+        if self.overview is None:
+            return
+        # The first paint must not wait for the backend. The same applies to the other imports in functions.
+        from ko_tui.render.status.model import StatusModel
+
+        model = self.board.model or StatusModel(self.overview)
+        dns = self.overview.connections
+        dns_age = age_text(dns.taken_at) if dns is not None and is_old(self.session, dns.taken_at) else ""
+        model.add(self.overview, dns_age)
+        model.changes = self._changes
+        self.board.show(model)
+        if self.health is not None:
+            count = model.assessment.problems
+            self.count_text = plural(count, "{count} problem", "{count} problems")
+        self.update_title()
+
+    def update_title(self) -> None:
+        """Update the title line, and dim the board once its result is old or a refresh has failed."""
+        super().update_title()
+        if not self.is_attached or not self.board.is_mounted:
+            return
+        model = self.board.model
+        error = self.error_banner.error
+        looks_old = error is not None or is_old(self.session, self.taken_at)
+        if model is None:
+            self.board.show_waiting(error.title if error is not None else CHECKING)
+        elif looks_old != model.is_old:
+            model.is_old = looks_old
+            self.board.show(model)
+
+    def activate_line(self) -> None:
+        """Open the tables behind a tile, Pods or Changes, or more about the selected problem."""
+        part = (self.focused or self.view).id or ""
+        entry = self.board.selected if part == "problems" else None
+        may_leave = not self.ko.dashboard
+        if part in MODES_BY_PART and may_leave:
+            self.navigator.begin_visit(MODES_BY_PART[part], "")
+        elif entry is None:
+            self.action_tables(part if part in TILES_WITH_TABLES else "summary")
+        elif entry.command and may_leave:
+            self.run_line(entry.command)
+        else:
+            self.show_text(tr("problem"), lines=finding_page(entry.check))
+
+    def action_tables(self, section: str = "summary") -> None:
+        if self.health is not None:
+            self.app.push_screen(StatusTablesScreen(self, section, self._show_overview))
+        else:
+            self.notices.warn(tr("Not recorded for this time.") if self.overview else tr("No result yet."))
+
+    def current_object(self) -> ObjectLookup:
+        """Return a function that finds the object of the selected problem."""
+        entry = self.board.selected
+        if entry is None:
+            return None
+        text = f"{entry.check.object} svc/{entry.check.object} {finding_text(entry.check)}"
+        return lambda session: object_named_in(session, text)
+
+    def current_node(self) -> str:
+        """Return the text of the selected problem, which names pods, components or a node."""
+        entry = self.board.selected
+        return finding_text(entry.check) if entry is not None else ""
+
+    def copy_text(self) -> str:
+        """Return the whole selected problem, or the text of the focused tile."""
+        if isinstance(self.focused, TextView) and self.focused is not self.board.problems:
+            return self.focused.as_text()
+        return self.current_node() or super().copy_text()
+
+    def save_text(self) -> str:
+        """Return what ``ko-tui status -o wide`` prints, and the problems that only this screen has."""
+        if self.health is None:
+            return ""
+        lines = health_lines(self.health, self.app.size.width)
+        extra = [entry.check for entry in self.board.entries if entry.check not in self.health.findings]
+        return "\n".join([*map(plain, lines), "", *map(finding_text, extra)])
+
+
+def _differences(overview: Overview) -> set[Hashable]:
+    health = overview.health
+    return {difference.identity for difference in health.differences} if health else set()
+
+
+def _read_changes(session: Cluster, cancel: Cancel) -> RecentChanges | None:
+    """Return the recent changes in the northbound log; None if it is large or cannot be read."""
+    from ko_tui.backend.commands.status.overview import read_changes
+
+    with suppress(KoError):  # an optional extra, which does not affect the verdict
+        return read_changes(session, cancel)
+    return None

@@ -1,0 +1,288 @@
+"""The Capture screen: packets of pods, VMs and nodes, decoded as they arrive."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from os.path import commonprefix
+from pathlib import Path
+from typing import TYPE_CHECKING, ClassVar
+
+from textual.containers import Grid
+from textual.widget import Widget
+from textual.widgets import Input
+
+from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.packets.capture import CaptureRequest, capture, check_filter
+from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.ovn.packet import split_port
+from ko_tui.render.ko.tcpdump import packet_details, trace_line
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.form import FormScreen
+from ko_tui.screens.frame.prompt.command_words import read_words
+from ko_tui.screens.frame.prompt.file_names import complete_path, expand_home
+from ko_tui.screens.tcpdump.packet_list import PacketList, highlight_packet
+from ko_tui.util.files import check_free
+from ko_tui.widgets.choice_list import ChoiceList, matches_title
+from ko_tui.widgets.commands import Command
+from ko_tui.widgets.form import Field, FieldInput
+from ko_tui.widgets.panel import ListPanel, Panel
+from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.text_view import TextView
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.cluster.inventory import Inventory
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.model.packets.decode import EndpointPacket
+    from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
+    from ko_tui.screens.frame.tasks import BackgroundTask
+
+FLUSH_SECONDS = 0.1  # packets are shown in batches, so that a flood leaves time for keys and painting
+FIELDS = (  # name, label, hint, default
+    ("endpoint", N_("At"), N_("pods, VMs or nodes, separated by commas"), ""),
+    ("filter", N_("Filter"), N_("optional, such as: tcp port 80 and host 10.16.0.5"), ""),
+    ("count", N_("Count"), N_("0: no limit"), ""),
+    ("seconds", N_("Seconds"), "60", "60"),
+    ("file", N_("pcap file"), N_("none"), ""),
+)
+FIELDS_BY_OPTION = {"-c": "count", "--seconds": "seconds", "-w": "file"}
+NOT_LIVE = N_("A capture needs a live cluster, but this is a snapshot.")
+
+
+class CaptureScreen(FormScreen):
+    """The form for a capture, and below it the packets."""
+
+    mode = "capture"
+    commands: ClassVar[tuple[Command, ...]] = (
+        Command("capture.trace", Shortcut.TRACE, N_("Trace the packet under the cursor"), N_("trace it")),
+        Command("capture.fields", Shortcut.EDIT, N_("Edit fields"), N_("fields")),
+        Command("capture.filter", Shortcut.FILTER, N_("Find in captured packets"), N_("/find")),
+    )
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._output = TextView("", highlight_packet, id="packets")
+        self.packets = PacketList(self._output, 0, "")
+        self._shell_commands: list[str] = []  # filled by the thread
+        self._capture: BackgroundTask | None = None  # after it is stopped, it still reports on its file
+
+    def body(self) -> Iterable[Widget]:
+        with Panel(title=tr("Capture"), id="capture-form"):
+            with Grid(id="capture-fields"):
+                for name, label, hint, default in FIELDS:
+                    yield Field(name, label, hint=hint, value=default)
+            yield ChoiceList(id="choices")
+        yield ListPanel(self._output, title=tr("Packets"))
+
+    def set_up(self) -> None:
+        self._show_advice()
+        self.choices.display = False
+        self.action_fields()
+        self._flush_timer = self.set_interval(FLUSH_SECONDS, self._flush, pause=True)
+
+    @property
+    def is_snapshot(self) -> bool:
+        """Whether the cluster is a snapshot, which has no packets."""
+        return self.session is not None and not self.session.live
+
+    def _show_advice(self) -> None:
+        if self.is_snapshot:
+            self.view.show_text(tr(NOT_LIVE))
+        else:
+            self.view.show_text(tr("Press Enter to start. Only packet headers are captured."))
+
+    def crumbs(self) -> Sequence[str]:
+        return (self.field("endpoint").value,)
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        if isinstance(self.focused, FieldInput):
+            enter = tr("accept match") if self.choices.has_selection else tr("start")
+            return (("enter", enter), ("tab", tr("next field")))
+        return (("enter", tr("the packet")),) if self.packets.by_line else ()
+
+    def list_view(self) -> TextView:
+        return self.view
+
+    def show_result(self, result: tuple[Inventory, EndpointMatcher]) -> None:
+        if self.is_snapshot or (self.error_banner.error is not None and not self.packets.count):
+            self._show_advice()
+        self.mark_loaded(self.count_text)
+        super().show_result(result)
+
+    def apply_args(self, args: str) -> None:
+        """Fill in ``ENDPOINT [FILTER]``. With a filter or an option of ``ko-tui tcpdump``, start at once."""
+        given = read_words("capture", args)
+        endpoint, _, expression = given.rest.partition(" ")
+        self.field("endpoint").value = ",".join(filter(None, [endpoint, *given.options.get("--also", ())]))
+        self.field("filter").value = expression.strip("'\"")
+        for option, name in FIELDS_BY_OPTION.items():
+            if option in given.options:
+                self.field(name).value = given.value(option)
+        self.field("count" if expression else "filter").input.focus()
+        if expression or given.options:
+            self.action_refresh()
+
+    def on_input_changed(self, event: Input.Changed) -> None:
+        event.stop()
+        self.offer_choices()
+
+    def offer_choices(self) -> None:
+        """List the endpoints that match the last name in the first field."""
+        text = self.field("endpoint").value
+        last_name = text.rpartition(",")[2].strip()
+        matches = []
+        if self.focused_field == "endpoint" and not self.is_snapshot and self.matcher.find(last_name) is None:
+            matches = self.matcher.choices(last_name, sources=True)
+        self.choices.display = bool(matches)
+        self.choices.offer(matches_title(matches), matches, select_first=bool(text))
+
+    def leave_field(self, field: Field, key: str) -> Widget | None:
+        """Complete the file name on Tab, and stay in its field if that adds to it."""
+        if key != "tab" or field.field_name != "file" or not field.value:
+            return None
+        completed = commonprefix(complete_path(field.value))  # noqa: RUF071  # by characters, as a shell does
+        if len(completed) <= len(field.value):
+            return None
+        field.value = completed
+        return field.input
+
+    def on_input_submitted(self, event: Input.Submitted) -> None:
+        event.stop()
+        field = self.field("endpoint")
+        choice = self.choices.current
+        if self.begin_editing(field.input):
+            return
+        if self.choices.has_selection and choice is not None:
+            earlier_names = field.value.rpartition(",")[0]
+            field.value = f"{earlier_names},{choice.value}" if earlier_names else choice.value
+            self.offer_choices()
+        else:
+            self.action_refresh()
+
+    def action_fields(self) -> None:
+        self.field("endpoint").input.focus()
+
+    async def action_back(self) -> None:
+        if isinstance(self.focused, FieldInput):
+            self.choices.display = False
+            self.view.focus()
+        else:
+            await super().action_back()
+
+    def action_refresh(self) -> None:
+        """Start the capture."""
+        if self.is_snapshot:
+            self.notices.warn(tr(NOT_LIVE))
+            return
+        names = [name.strip() for name in self.field("endpoint").value.split(",") if name.strip()]
+        if not names:
+            self.notices.warn(tr("Enter a pod, VM or node first."))
+            self.action_fields()
+            return
+        try:
+            count = int(self.field("count").value or 0)
+            seconds = int(self.field("seconds").value or 60)
+        except ValueError:
+            self.notices.show_error(UsageError(tr("Count and seconds must be numbers.")))
+            return
+        self._start(names, count, seconds)
+
+    def _start(self, names: list[str], count: int, seconds: int) -> None:
+        expression = self.field("filter").value
+        file = expand_home(self.field("file").value)
+        # New objects, because an earlier capture that is being stopped may still fill the old ones.
+        packets = self.packets = PacketList(self.view, len(names), file)
+        commands = self._shell_commands = []
+        self.view.show_text("")
+        self.view.focus()
+
+        def run(session: Cluster, cancel: Cancel) -> list[str]:
+            if file:
+                check_free(Path(file), advice=tr("Choose another name."))
+            endpoints = tuple(find_endpoint(session, name, session.default_namespace) for name in names)
+            return capture(
+                session,
+                CaptureRequest(endpoints, check_filter(expression.split()), count, seconds, file=file),
+                cancel=cancel,
+                on_seen=packets.queue.append,
+                on_note=packets.queue.append,
+                on_command=commands.append,
+            )
+
+        self.run_task("capture", run, self._finished, label=tr("capturing"), on_error=self._failed)
+        self._capture = self.tasks["capture"]
+        self._flush_timer.resume()
+
+    def _flush(self, *, final: bool = False) -> None:
+        final = final or self._capture is None or self._capture.done.is_set()
+        previous_count = self.packets.count
+        self.packets.flush(final=final)
+        if self.packets.count != previous_count:
+            self.count_text = self._count_text()
+            self.update_title()
+        if final:
+            self._flush_timer.pause()
+
+    def _count_text(self) -> str:
+        return plural(self.packets.count, "{count:,} packet", "{count:,} packets")
+
+    def _end_with_notes(self, notes: Iterable[str]) -> None:
+        self._flush(final=True)
+        self.mark_loaded(self._count_text())
+        for note in filter(None, notes):
+            self.packets.add_note(note)
+
+    def _finished(self, problems: list[str]) -> None:
+        self._end_with_notes(problems)
+        file = self.packets.file
+        if not file:
+            message = tr("Capture finished.")
+        elif problems:
+            message = tr("Capture finished. The packets so far are saved in {file}.", file=file)
+        else:
+            message = tr("Capture finished. Saved in {file}.", file=file)
+        self.notices.show(message, "warn" if problems else "good")
+
+    def _failed(self, error: KoError) -> None:
+        """Show the error below the packets, and at the foot of the screen that is in front."""
+        problem = tr("{heading}: {problem}", heading=error.title, problem=error.what)
+        self._end_with_notes([problem, error.next_step])
+        front = self.app.screen
+        if front is self and not self.packets.count:
+            self.notices.show_error(error)
+        else:
+            notices = front.notices if isinstance(front, BaseScreen) else self.notices
+            notices.show(tr("Capture: {heading}.", heading=error.title), "bad")
+
+    def _selected_packet(self) -> EndpointPacket | None:
+        """Return the packet under the cursor. If there is none, show a warning and return None."""
+        packet = self.packets.by_line.get(self.view.cursor)
+        if packet is None:
+            self.notices.warn(tr("Select a packet first, or press r to start a capture."))
+        return packet
+
+    def activate_line(self) -> None:
+        if self.focused is self.view and (packet := self._selected_packet()) is not None:
+            self.show_text(tr("packet"), "\n".join(map(tr, packet_details(packet).split("\n"))))
+
+    async def action_trace(self) -> None:
+        """Trace a packet like the selected one, from the endpoint that has its source address."""
+        packet = self._selected_packet()
+        if packet is None:
+            return
+        address, _ = split_port(packet.decoded.source)
+        senders = (endpoint for endpoint in self.matcher.endpoints if not endpoint.why_untraceable)
+        sender = next((endpoint for endpoint in senders if address in endpoint.ips), None)
+        if sender is None:
+            self.notices.warn(
+                tr("The source {address} does not belong to a pod, VM or node.", address=address)
+            )
+        elif line := trace_line(packet, sender.key):
+            await self.navigator.visit("trace", line)
+        else:
+            self.notices.warn(tr("{protocol} packets cannot be traced.", protocol=packet.decoded.protocol))
+
+    def exact_commands(self) -> list[str]:
+        comment = "# writes a pcap stream; to read it, append: | tcpdump -nn -r -"
+        return [*self._shell_commands, comment] if self._shell_commands else []
