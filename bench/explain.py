@@ -89,7 +89,7 @@ def main() -> None:
     texts = [row["stdout"] for row in rows]
     service = next(row["stdout"] for row in rows if row["id"] == "trace-svc-dns-udp")
     from ko_tui.ovn.explain.to_json import to_json
-    from ko_tui.ovn.explain.trace import explain_trace
+    from ko_tui.ovn.explain.trace.explain import explain_trace
     from ko_tui.ovn.output.ovn_trace import parse
 
     parsed = parse(service)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.commands.changes.query import Changes, ChangesResult
     from ko_tui.backend.model.database_log.log import DatabaseLog
     from ko_tui.backend.paths.reach.comparison import NetworkComparison
-    from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
+    from ko_tui.ovn.explain.changes.northbound import ChangeSet, ObjectChange
     from ko_tui.render.page import Page
 
 

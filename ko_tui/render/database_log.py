@@ -11,7 +11,7 @@ from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.model.database_log.log import DatabaseLog
-    from ko_tui.ovn.explain.changes import ObjectChange
+    from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
 _MAX_COMMAND_LENGTH = 120
 

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.reach.comparison import NetworkComparison
-    from ko_tui.ovn.explain.changes import ObjectChange
+    from ko_tui.ovn.explain.changes.northbound import ObjectChange
     from ko_tui.screens.frame.links import ObjectLookup
 
 HEADING = N_("Changes, newest first")

@@ -23,7 +23,7 @@ from ko_tui.widgets.step_list import count_pieces
 if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.ofproto_counts import FlowCount
     from ko_tui.ovn.explain.model import ExplainedStage, PathStep
-    from ko_tui.ovn.explain.rail import Rail, RailRow
+    from ko_tui.ovn.explain.trace.rail import Rail, RailRow
     from ko_tui.util.filters import Filter
 
 STEPPING: tuple[Command, ...] = (

@@ -25,7 +25,7 @@ from ko_tui.widgets.rail_view import RailView
 if TYPE_CHECKING:
     from textual.content import Content
 
-    from ko_tui.ovn.explain.rail import Rail
+    from ko_tui.ovn.explain.trace.rail import Rail
 
 BORDER = 2  # rows or columns around a panel
 TITLE_MARGIN = 6  # cells of a border that its title cannot use

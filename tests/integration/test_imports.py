@@ -51,4 +51,4 @@ def test_kubernetes_is_not_loaded_before_it_is_used(module: str) -> None:
 def test_a_working_trace_loads_neither_yaml_nor_the_comparisons() -> None:
     args = ["--demo", "trace", "client", "web-0", "tcp", "8080"]
     loaded = loaded_by(f"from ko_tui.cli.entry import main\nassert main({args}) == 0")
-    assert not loaded & {"yaml", "ko_tui.backend.network.difference", "ko_tui.ovn.explain.logs"}
+    assert not loaded & {"yaml", "ko_tui.backend.network.difference", "ko_tui.ovn.explain.logs.messages"}

@@ -15,7 +15,7 @@ from ko_tui.backend.model.flows import openflow as node_flows
 from ko_tui.backend.model.flows.openflow import southbound_rows
 from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.explain.openflow_tables import table_keys
+from ko_tui.ovn.explain.openflow.tables import table_keys
 from tests.support.lab.places import until
 from tests.support.lab.release import RELEASE
 from tests.support.lab.running import RunningLab

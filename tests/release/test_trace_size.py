@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 import pytest
 
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import MAX_HEADER_LENGTH, parse
 from ko_tui.ovn.output.trace_model import Block
 from ko_tui.ovn.verdict import Verdict

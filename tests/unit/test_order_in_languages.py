@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.commands.pods import query as pods
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.i18n import LANGUAGES, english, set_language, tr
-from ko_tui.ovn.explain.row_facts import RowFact, summarize
+from ko_tui.ovn.explain.changes.row_facts import RowFact, summarize
 from tests.support.changed_model import changed_model
 
 

@@ -12,7 +12,7 @@ from functools import lru_cache
 from msgspec.structs import replace
 
 from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
-from ko_tui.ovn.explain.symbolic_packet import register_bits
+from ko_tui.ovn.explain.trace.symbolic_packet import register_bits
 from ko_tui.util.regex import regex
 
 OUTPORT = "outport"

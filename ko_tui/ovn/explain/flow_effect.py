@@ -13,12 +13,12 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import registers_read
-from ko_tui.ovn.explain.effect import named_endpoint, stage_effect
 from ko_tui.ovn.explain.match import MatchContext, match_objects
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect
 from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.rules import assignments, holds_acls, verdict_of
-from ko_tui.ovn.explain.stage import register_value
+from ko_tui.ovn.explain.trace.effect import named_endpoint, stage_effect
+from ko_tui.ovn.explain.trace.stage import register_value
 from ko_tui.ovn.language.actions import Action, ActionCall, Exchange, Next, ResultCall, UnknownAction
 from ko_tui.ovn.language.match_parser import parse_or_none, required_values
 from ko_tui.ovn.output.lflow_list import Flow

@@ -12,7 +12,7 @@ from ko_tui.catalog import read_texts
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.dataflow import share_bits
-from ko_tui.ovn.explain.openflow_tables import table_numbers
+from ko_tui.ovn.explain.openflow.tables import table_numbers
 from ko_tui.ovn.explain.registers import RegisterField, all_fields, canonical_location
 from ko_tui.ovn.explain.releases import stage_position
 from ko_tui.ovn.language import symbols

@@ -19,8 +19,8 @@ from ko_tui.ovn.explain.objects import (
     port_object,
 )
 from ko_tui.ovn.explain.other_platforms import other_platform_owner
+from ko_tui.ovn.explain.outputs.conflicts import is_subnet
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
-from ko_tui.ovn.explain.state.conflicts import is_subnet
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, may_have_prefix, port_group_of
 

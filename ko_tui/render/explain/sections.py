@@ -16,7 +16,7 @@ from ko_tui.backend.commands.explain.text import DISAGREEMENT, SKIPPED
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import object_tokens, owner_label
-from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovs_flow import summarize_flow
 from ko_tui.render.explain.openflow import (

@@ -13,9 +13,9 @@ from ko_tui.backend.model.flows.pipeline import RuleTable, names_by_datapath, na
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.openflow_fields import loaded_register, logical_term, tested_registers, whole_actions
-from ko_tui.ovn.explain.openflow_syntax import describe_actions
-from ko_tui.ovn.explain.stage import register_value
+from ko_tui.ovn.explain.openflow.fields import loaded_register, logical_term, tested_registers, whole_actions
+from ko_tui.ovn.explain.openflow.syntax import describe_actions
+from ko_tui.ovn.explain.trace.stage import register_value
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, logical_keys
 from ko_tui.ovn.ovs_flow import split_actions

@@ -22,7 +22,7 @@ from ko_tui.util.escaping import one_line
 if TYPE_CHECKING:
     from ko_tui.backend.commands.status.model import Timeline
     from ko_tui.backend.commands.status.overview import Overview, Period, RecentChanges
-    from ko_tui.ovn.explain.changes import ObjectChange
+    from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
 LABEL = 10  # cells before a lane
 MARGIN = 2  # cells after a lane, so that it ends where the title in a border does

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.comparison import TraceComparison, compare, comparison_rows
+from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare, comparison_rows
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.render.trace.verdict import verdict_line
 from ko_tui.util.escaping import one_line

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
-from ko_tui.ovn.explain.rail import make_rail
+from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.verdict import return_path_piece, verdict_line

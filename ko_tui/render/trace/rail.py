@@ -14,7 +14,7 @@ from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.model import PathStep, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.symbolic_packet import RunningPacket
+from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, padded, plain
@@ -24,7 +24,7 @@ from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage
-    from ko_tui.ovn.explain.rail import Rail, RailRow
+    from ko_tui.ovn.explain.trace.rail import Rail, RailRow
 
 TABLE_CELLS = 13  # for the short name of a table
 LEAD_CELLS = TABLE_CELLS + 7  # before the effect

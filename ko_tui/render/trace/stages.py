@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
-from ko_tui.ovn.explain.rail import make_rail
+from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.flows.logical import (

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
-from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.database_log import moment_text
 from ko_tui.render.glyphs import glyphs

@@ -12,7 +12,7 @@ from ko_tui.backend.model.flows.openflow_tables import busiest_table, openflow_t
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.openflow_tables import openflow_table
+from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, decode, rates
 from ko_tui.render.flows.openflow import openflow_lines
 from ko_tui.render.flows.openflow_rules import OpenFlowRules

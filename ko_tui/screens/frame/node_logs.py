@@ -25,7 +25,7 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel, PodRef
-    from ko_tui.ovn.explain.logs import LogMessage
+    from ko_tui.ovn.explain.logs.messages import LogMessage
 
 POLL_SECONDS = 2.0
 IDLE_SECONDS_PER_POD = 7.0

@@ -15,7 +15,7 @@ from ko_tui.backend.paths.trace.service import with_endpoint
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
-from ko_tui.ovn.explain.rail import make_rail
+from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.trace import export
 from ko_tui.render.trace.comparison import describe_retrace

@@ -14,7 +14,7 @@ from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands

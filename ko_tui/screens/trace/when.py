@@ -13,7 +13,7 @@ from ko_tui.backend.commands.when.connection_history import (
 from ko_tui.backend.commands.when.query import When, WhenResult
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Weight
-from ko_tui.ovn.explain.rail import make_rail
+from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.render.columns import Column
 from ko_tui.render.database_log import origin_notes
 from ko_tui.render.lines import BLANK, plain

@@ -13,7 +13,7 @@ from typing import Any
 from ko_tui.backend.model.facts.port_bindings import PortBindings, _binding
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.paths.trace.local import equal_priority_notes
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.language.actions import ActionCall
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.conntrack import Tracker

@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.paths.trace.ovn_trace import _OTHER_DATAPATH
 from ko_tui.cli.entry import main
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from tests.lab.differential.ovn import ScratchOvn
 

@@ -13,7 +13,7 @@ import sys
 import time
 from collections.abc import Sequence
 
-from ko_tui.ovn.explain.deltas import MERGE_SECONDS
+from ko_tui.ovn.explain.changes.deltas import MERGE_SECONDS
 from tests.support.causes.breaks import BREAKS, Step, policy
 from tests.support.causes.files import RECORD, SNAPSHOT
 from tests.support.causes.objects import manifest

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from ko_tui.ovn.explain.deltas import MERGE_SECONDS
+from ko_tui.ovn.explain.changes.deltas import MERGE_SECONDS
 from ko_tui.ovn.ovsdb.database import Database
 from tests.support.causes.breaks import Step
 from tests.support.drift.cluster import save

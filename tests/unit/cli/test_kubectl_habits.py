@@ -22,7 +22,7 @@ from ko_tui.backend.model.names.lookup import find_destination, find_subject
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.symbolic_packet import apply_text, packet_from_flow
+from ko_tui.ovn.explain.trace.symbolic_packet import apply_text, packet_from_flow
 
 
 @pytest.fixture(scope="module")

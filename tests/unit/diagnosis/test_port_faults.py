@@ -30,7 +30,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.backend.paths.trace.return_path import trace_return_path
 from ko_tui.backend.paths.trace.whole import trace_request
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace
 from ko_tui.ovn.verdict import Verdict

@@ -22,7 +22,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.trace_model import Outcome, Trace
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.verdict import Verdict

@@ -34,7 +34,7 @@ from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import owner_label
-from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.render.drops import drop_lines, drops_lines

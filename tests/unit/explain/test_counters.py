@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
-from ko_tui.ovn.explain.logs import parse_messages
-from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.ovn.explain.logs.messages import parse_messages
+from ko_tui.ovn.explain.outputs.model import ExplainedState
 from tests.support.folders import FIXTURES
 
 RECORDED = FIXTURES / "kernel_state"

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from ko_tui.cli.entry import main
-from ko_tui.ovn.explain.logs import quoted_message
-from ko_tui.ovn.explain.state.model import ExplainedState
-from ko_tui.ovn.explain.state.outputs import explain_state
+from ko_tui.ovn.explain.logs.messages import quoted_message
+from ko_tui.ovn.explain.outputs.explain import explain_state
+from ko_tui.ovn.explain.outputs.model import ExplainedState
 
 SANDBOX = "Normal  SandboxChanged  4m  kubelet  Pod sandbox changed, it will be killed and re-created.\n"
 

@@ -6,9 +6,9 @@ import pytest
 
 from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.clues import line_clue, sentences, text_clues
-from ko_tui.ovn.explain.log_summary import explain_log
-from ko_tui.ovn.explain.logs import LogMessage, parse_messages
-from ko_tui.ovn.explain.other_lines import OtherLines
+from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages
+from ko_tui.ovn.explain.logs.other_lines import OtherLines
+from ko_tui.ovn.explain.logs.summary import explain_log
 from ko_tui.ovn.output.kubectl import parse_events
 
 KLOG = "E0112 07:00:30.000000       7 pod.go:76] "

@@ -13,9 +13,9 @@ from ko_tui.catalog import read_texts
 from ko_tui.cli.entry import main
 from ko_tui.i18n import LANGUAGES, set_language
 from ko_tui.ovn.explain import catalogue
-from ko_tui.ovn.explain.log_summary import explain_log
-from ko_tui.ovn.explain.logs import group_messages, parse_messages
-from ko_tui.ovn.explain.state.outputs import explain_state
+from ko_tui.ovn.explain.logs.messages import group_messages, parse_messages
+from ko_tui.ovn.explain.logs.summary import explain_log
+from ko_tui.ovn.explain.outputs.explain import explain_state
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.data_files import load_toml

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
-from ko_tui.ovn.explain.logs import parse_messages
-from ko_tui.ovn.explain.state.outputs import explain_state
+from ko_tui.ovn.explain.logs.messages import parse_messages
+from ko_tui.ovn.explain.outputs.explain import explain_state
 from ko_tui.ovn.output.listings import parse_acls
 from ko_tui.ovn.output.ofproto_trace import OfVerdict
 from ko_tui.ovn.verdict import Verdict

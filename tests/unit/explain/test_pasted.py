@@ -12,8 +12,8 @@ import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.explain.state.outputs import explain_state
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.outputs.explain import explain_state
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.pasted import as_printed
 from ko_tui.ovn.output.sections import diff_sides

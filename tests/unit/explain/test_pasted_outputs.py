@@ -14,8 +14,8 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.objects import port_group_object
-from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.explain.trace.explain import explain_trace
+from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.sections import sections, shell_command

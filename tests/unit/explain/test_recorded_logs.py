@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 import pytest
 
-from ko_tui.ovn.explain.logs import LogMessage, parse_messages
+from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages
 from tests.support.causes.files import RECORD
 from tests.support.recordings import FOLDER, RELEASES, SUFFIX, read_records
 

@@ -31,7 +31,7 @@ from ko_tui.backend.model.flows.subjects import find_subjects, nodes_of_match
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.openflow_fields import loaded_register, whole_actions
+from ko_tui.ovn.explain.openflow.fields import loaded_register, whole_actions
 from ko_tui.ovn.explain.rules import Twins, merge_twins
 from ko_tui.ovn.output.dump_flows import rates
 from ko_tui.ovn.output.lflow_list import Flow, FlowStore, StageFlows, parse_flows

@@ -10,8 +10,8 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.when.cause import with_pods_first
 from ko_tui.backend.model.database_log.log import read_database_log
-from ko_tui.ovn.explain.changes import find_possible_causes
-from ko_tui.ovn.explain.history_rows import no_rules
+from ko_tui.ovn.explain.changes.history_rows import no_rules
+from ko_tui.ovn.explain.changes.northbound import find_possible_causes
 from tests.support.recordings import FOLDER
 
 

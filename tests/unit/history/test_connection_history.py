@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.when.connection_history import StateChange, _join_steps, _without_first_steps
-from ko_tui.ovn.explain.changes import ObjectChange
+from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 
 

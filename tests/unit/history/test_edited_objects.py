@@ -12,8 +12,8 @@ from ko_tui.backend.access.kube.decoding import read_object
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import NotFoundError, Resource
 from ko_tui.backend.commands.when.edited_objects import EditedObjects
-from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause
-from ko_tui.ovn.explain.pod_selection import PodSelection
+from ko_tui.ovn.explain.changes.northbound import ObjectChange, PossibleCause
+from ko_tui.ovn.explain.changes.pod_selection import PodSelection
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time
 

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.ovn.explain.changes import find_changes
-from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS
-from ko_tui.ovn.explain.southbound_changes import (
+from ko_tui.ovn.explain.changes.northbound import find_changes
+from ko_tui.ovn.explain.changes.row_facts import STATUS_COLUMNS
+from ko_tui.ovn.explain.changes.southbound import (
     find_binding_changes,
     find_chassis_changes,
     find_released_ports,

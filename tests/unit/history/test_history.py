@@ -27,8 +27,8 @@ from ko_tui.backend.model.database_log.times import parse_time
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.changes import find_changes
-from ko_tui.ovn.explain.southbound_changes import find_binding_changes, find_learned_macs
+from ko_tui.ovn.explain.changes.northbound import find_changes
+from ko_tui.ovn.explain.changes.southbound import find_binding_changes, find_learned_macs
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.records import records

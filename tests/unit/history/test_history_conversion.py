@@ -21,7 +21,7 @@ from ko_tui.backend.model.database_log.consistency import differing_rows
 from ko_tui.backend.model.database_log.files import LogFile, NoHistory
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.explain.changes import find_changes
+from ko_tui.ovn.explain.changes.northbound import find_changes
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.records import DatabaseFileError

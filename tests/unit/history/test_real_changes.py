@@ -10,7 +10,7 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.database_log.changes import changes_since
-from ko_tui.ovn.explain.changes import ObjectChange
+from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.ovn.explain.traffic import describe_traffic
 from ko_tui.render.database_log import change_line
 from ko_tui.render.lines import plain

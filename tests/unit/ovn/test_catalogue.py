@@ -10,7 +10,7 @@ import pytest
 from docs.ovn_for_humans import document
 from ko_tui.i18n import LANGUAGES, pick_language, translate
 from ko_tui.ovn.explain.catalogue import meaning_of, read_data
-from ko_tui.ovn.explain.openflow_tables import openflow_table
+from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.explain.registers import find_register
 from ko_tui.ovn.explain.releases import infer_version, releases, stage_at
 from ko_tui.ovn.explain.values import describe_value

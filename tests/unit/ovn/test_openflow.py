@@ -13,15 +13,15 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.model.flows.openflow import NodeFlows
 from ko_tui.backend.model.flows.openflow_tables import stage_of
-from ko_tui.ovn.explain.openflow import explain_openflow
-from ko_tui.ovn.explain.openflow_release import (
+from ko_tui.ovn.explain.openflow.explain import explain_openflow
+from ko_tui.ovn.explain.openflow.release import (
     guess_release,
     release_by_exits,
     release_by_tables,
     release_of_stages,
 )
-from ko_tui.ovn.explain.openflow_syntax import describe_actions
-from ko_tui.ovn.explain.openflow_tables import openflow_table, table_keys
+from ko_tui.ovn.explain.openflow.syntax import describe_actions
+from ko_tui.ovn.explain.openflow.tables import openflow_table, table_keys
 from ko_tui.ovn.explain.releases import infer_version, releases
 from ko_tui.ovn.output.dump_flows import OpenFlow, decode, parse_dump, parse_line, rates
 from ko_tui.ovn.output.lflow_list import parse_flows

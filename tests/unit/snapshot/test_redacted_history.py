@@ -13,7 +13,7 @@ import pytest
 
 from ko_tui.backend.commands.snapshot.redaction.databases import redact_database, without_comments
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
-from ko_tui.ovn.explain.changes import find_changes
+from ko_tui.ovn.explain.changes.northbound import find_changes
 from tests.support.history import history, recorded, rewritten
 
 PRIVATE = [

@@ -20,7 +20,7 @@ from ko_tui.backend.network.ports.binding import NeverPlugged
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.network.subnets.refusals.subject import subnet_names
 from ko_tui.cli.entry import main
-from ko_tui.ovn.explain.state.outputs import explain_state
+from ko_tui.ovn.explain.outputs.explain import explain_state
 from tests.support.changed_model import NO_NODE, Change, changed_model
 from tests.support.saved import ON_MODEL
 

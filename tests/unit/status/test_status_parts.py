@@ -30,7 +30,7 @@ from ko_tui.backend.network.ports.row_differences import WrongPortSecurity
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import SubnetBalancers
-from ko_tui.ovn.explain.changes import ObjectChange
+from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.glyphs import use_glyphs

@@ -19,7 +19,7 @@ from ko_tui.backend.paths.trace.return_path import trace_return_path
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster

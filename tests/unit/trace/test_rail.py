@@ -15,10 +15,10 @@ from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
 from ko_tui.ovn.explain.model import Remark, Weight
-from ko_tui.ovn.explain.rail import Rail, RailRow, make_rail
 from ko_tui.ovn.explain.registers import all_fields
 from ko_tui.ovn.explain.releases import releases
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
+from ko_tui.ovn.explain.trace.rail import Rail, RailRow, make_rail
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain

@@ -18,7 +18,7 @@ from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
 from ko_tui.backend.paths.trace.whole import trace_request
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain

@@ -11,7 +11,7 @@ from ko_tui.backend.model.database_log.log import read_database_logs
 from ko_tui.backend.model.database_log.past_state import TICK, both_known_from, southbound_count_after
 from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState
-from ko_tui.ovn.explain.changes import ObjectChange
+from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
 
 def change_effect(

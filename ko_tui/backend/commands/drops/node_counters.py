@@ -25,7 +25,7 @@ from ko_tui.backend.model.flows.openflow import dump_flows
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.openflow_tables import table_numbers
+from ko_tui.ovn.explain.openflow.tables import table_numbers
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.ovn.output.kernel_statistics import (
     COUNTED_BY_FLOWS,

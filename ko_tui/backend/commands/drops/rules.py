@@ -40,8 +40,8 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.row_owners import find_owner
+from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys

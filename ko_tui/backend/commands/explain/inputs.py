@@ -11,11 +11,11 @@ from ko_tui.backend.commands.explain.text import ExplainContext, explain_text, i
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.actions import action_sentences
-from ko_tui.ovn.explain.comparison import compare
-from ko_tui.ovn.explain.log_summary import explain_log
+from ko_tui.ovn.explain.logs.summary import explain_log
 from ko_tui.ovn.explain.match import MatchContext, match_sentence
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.comparison import compare
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output import ovn_trace
 from ko_tui.ovn.versions import OvnVersion
 

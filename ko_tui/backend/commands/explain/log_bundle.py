@@ -14,10 +14,10 @@ from ko_tui.backend.commands.explain.text import CHECK_CLUSTER, SKIPPED
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, join, tr
-from ko_tui.ovn.explain.log_summary import explain_messages
-from ko_tui.ovn.explain.log_waits import StartupWaits, Wait
-from ko_tui.ovn.explain.logs import LogMessage, parse_messages, seconds_of
-from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages, seconds_of
+from ko_tui.ovn.explain.logs.summary import explain_messages
+from ko_tui.ovn.explain.logs.waits import StartupWaits, Wait
+from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.explain.wording import first_names
 from ko_tui.util.regex import regex
 

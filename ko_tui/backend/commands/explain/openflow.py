@@ -10,16 +10,16 @@ from msgspec.structs import asdict, replace
 
 from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
-from ko_tui.ovn.explain.openflow import (
+from ko_tui.ovn.explain.openflow.datapath_actions import describe_datapath_actions
+from ko_tui.ovn.explain.openflow.explain import (
     ExplainedOpenFlow,
     describe_other_bridge,
     explain_openflow,
     explain_other_bridge,
     other_bridge,
 )
-from ko_tui.ovn.explain.openflow_release import guess_release
-from ko_tui.ovn.explain.openflow_tables import openflow_table
+from ko_tui.ovn.explain.openflow.release import guess_release
+from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.output import datapath_flows, dump_flows, ofproto_trace
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfRule, OfTrace, OfVerdict
 from ko_tui.ovn.output.sections import Section

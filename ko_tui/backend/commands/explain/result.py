@@ -9,13 +9,13 @@ from msgspec import UNSET, UnsetType, field
 
 from ko_tui.backend.commands.query import Result
 from ko_tui.ovn.explain.model import Sentence
-from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.object_ref import ObjectRef
 
 if TYPE_CHECKING:  # ``explain --help`` and ``--check`` do not load the explanations
     from ko_tui.backend.commands.explain.sections import ExplainedSection
-    from ko_tui.ovn.explain.comparison import TraceComparison
     from ko_tui.ovn.explain.glossary import Term
+    from ko_tui.ovn.explain.trace.comparison import TraceComparison
 
 
 class ExplainResult(Result, frozen=True):

@@ -12,7 +12,7 @@ from ko_tui.backend.commands.explain.openflow import (
     ExplainedSwitchTrace,
 )
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace
-from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.explain.to_json import flow_json, to_json
 
 OutputKind = Literal["trace", "flows", "state", "openflow", "ofproto", "datapath"]

@@ -18,10 +18,10 @@ from ko_tui.ovn.explain.flow import explain_lines
 from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.openflow_release import guess_release
-from ko_tui.ovn.explain.state.fragments import explain_fragment
-from ko_tui.ovn.explain.state.outputs import explain_state, kind_of_free_text, quotes_message
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.openflow.release import guess_release
+from ko_tui.ovn.explain.outputs.explain import explain_state, kind_of_free_text, quotes_message
+from ko_tui.ovn.explain.outputs.fragments import explain_fragment
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output import ofproto_trace, ovn_trace
 from ko_tui.ovn.output.ofproto_trace import OfTrace, OfVerdict

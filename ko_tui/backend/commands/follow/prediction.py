@@ -20,7 +20,7 @@ from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.return_path import trace_return_path
 from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.verdict import main_outcome, next_hop
+from ko_tui.ovn.explain.trace.verdict import main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
 from ko_tui.ovn.verdict import Verdict
 

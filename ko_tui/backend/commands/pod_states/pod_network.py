@@ -51,7 +51,7 @@ from ko_tui.backend.network.subnets.refusals.subject import PendingPod, subnet_n
 from ko_tui.backend.network.subnets.refusals.subnets import NoSubnet, UnusableSubnet, lacking_subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, english, join, tr
-from ko_tui.ovn.explain.logs import kube_ovn_message, parse_line
+from ko_tui.ovn.explain.logs.messages import kube_ovn_message, parse_line
 
 IPS = IP.resource
 _REFUSABLE_STEPS = (Missing.key, "pod.written")

@@ -24,7 +24,7 @@ from ko_tui.backend.model.facts.members import member_commands
 from ko_tui.backend.model.facts.nodes import CONTROLLER_STATUS, COUNT_FLOWS
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.session_state import session_state, share_status, shared_status
-from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
+from ko_tui.ovn.explain.changes.northbound import ChangeSet, ObjectChange
 from ko_tui.ovn.ovsdb.database import Database
 
 Period = tuple[float, float]

@@ -119,7 +119,7 @@ def _plan_report(cluster: Cluster, plan: TracePlan) -> PlanReport:
 
 
 def _compare(cluster: Cluster, first: TraceResult, other_packet: str, cancel: Cancel) -> ComparisonReport:
-    from ko_tui.ovn.explain.comparison import compare  # only --compare needs it
+    from ko_tui.ovn.explain.trace.comparison import compare  # only --compare needs it
 
     request = parse_other(other_packet, first.plan.request)
     second = trace_whole_path(cluster, make_plan(cluster, request), cancel=cancel)

@@ -24,7 +24,7 @@ from ko_tui.backend.paths.trace.local import simulation_notes
 from ko_tui.backend.paths.trace.replay import Replay
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.flow_names import FlowNames
 from ko_tui.ovn.simulate.options import SimulationOptions

@@ -13,8 +13,8 @@ from ko_tui.backend.model.finding import Finding
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
     from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
     from ko_tui.backend.paths.trace.replay import WhyNot
-    from ko_tui.ovn.explain.comparison import StageDifference, TraceComparison
     from ko_tui.ovn.explain.model import ExplainedTrace, PathStep
+    from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
 
 Record = Mapping[str, Any]
 

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.commands.when.replay import PastTrace
 from ko_tui.backend.model.database_log.past_state import CLOCK_TOLERANCE, TICK
-from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause
-from ko_tui.ovn.explain.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
+from ko_tui.ovn.explain.changes.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
+from ko_tui.ovn.explain.changes.northbound import ObjectChange, PossibleCause
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.ovsdb.database import Database

@@ -37,9 +37,9 @@ from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.whole import trace_whole_path, with_return_path
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause, find_possible_causes
-from ko_tui.ovn.explain.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
-from ko_tui.ovn.explain.southbound_changes import find_released_ports
+from ko_tui.ovn.explain.changes.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
+from ko_tui.ovn.explain.changes.northbound import ObjectChange, PossibleCause, find_possible_causes
+from ko_tui.ovn.explain.changes.southbound import find_released_ports
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.packet import with_port

@@ -29,9 +29,9 @@ from ko_tui.backend.model.names.syntax import kind_of, parse_resource, split_des
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import split_list
-from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes
-from ko_tui.ovn.explain.history_rows import RuleLookup
-from ko_tui.ovn.explain.southbound_changes import (
+from ko_tui.ovn.explain.changes.history_rows import RuleLookup
+from ko_tui.ovn.explain.changes.northbound import ChangeSet, ObjectChange, find_changes
+from ko_tui.ovn.explain.changes.southbound import (
     find_binding_changes,
     find_chassis_changes,
     find_learned_macs,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.model.facts.daemon_logs import LogLine
-from ko_tui.ovn.explain.logs import LogMessage, seconds_of
+from ko_tui.ovn.explain.logs.messages import LogMessage, seconds_of
 from ko_tui.util.regex import regex
 
 _FAILURE_SECONDS = 5  # within which all lines of one failure are logged

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CONTAINERS, CONTROLLER, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
-from ko_tui.ovn.explain.logs import LogMessage, parse_messages
+from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages
 from ko_tui.util.regex import regex
 
 TAIL = 400  # lines of each log in one read

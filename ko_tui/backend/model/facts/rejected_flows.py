@@ -65,7 +65,7 @@ def _last_error(cluster: Cluster, container: PodRef) -> str | KoError:
     for line in reversed(log.splitlines()):
         if "|lflow|" not in line:
             continue
-        from ko_tui.ovn.explain.logs import MAX_QUOTED, parse_line  # few logs have such a line
+        from ko_tui.ovn.explain.logs.messages import MAX_QUOTED, parse_line  # few logs have such a line
 
         message = parse_line(line.partition(" ")[2])
         if message is None:

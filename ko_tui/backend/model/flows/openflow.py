@@ -17,7 +17,7 @@ from ko_tui.backend.access.source import Cancel, ContainerNotFoundError
 from ko_tui.backend.model.flows.logical import DatapathInfo, cookie_of, datapaths, flow_rows, stage_name
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.openflow_release import release_of_stages
+from ko_tui.ovn.explain.openflow.release import release_of_stages
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump
 from ko_tui.ovn.ovsdb.rows import Row

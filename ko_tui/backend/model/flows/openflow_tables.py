@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from ko_tui.backend.model.flows.openflow import NodeFlows
 from ko_tui.backend.model.flows.pipeline import RuleTable
-from ko_tui.ovn.explain.openflow_tables import openflow_table
+from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.explain.rule_groups import RuleGroup, RuleShape, group_rules
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, logical_keys
 from ko_tui.util.regex import regex

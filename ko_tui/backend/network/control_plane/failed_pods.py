@@ -31,7 +31,7 @@ from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.network.control_plane.workloads import all_components, component_pods
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.log_ending import LogEnding, log_ending
+from ko_tui.ovn.explain.logs.ending import LogEnding, log_ending
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 

@@ -28,7 +28,7 @@ from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages
+from ko_tui.ovn.explain.logs.messages import MAX_QUOTED, LogMessage, group_messages
 from ko_tui.util.escaping import utc_time
 
 RECENT_SECONDS = 600.0  # a message that was last logged before that is only a note

@@ -29,8 +29,8 @@ from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, port_group
-from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
-from ko_tui.ovn.explain.verdict import packet_at
+from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
+from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.packet import IP_PROTOCOLS, Packet

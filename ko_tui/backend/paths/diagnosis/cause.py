@@ -54,8 +54,8 @@ from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.other_platforms import is_of_other_platform
 from ko_tui.ovn.explain.priorities import acl_use, port_group
-from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
-from ko_tui.ovn.explain.verdict import packet_at
+from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
+from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
 from ko_tui.ovn.row_names import PolicyNames

@@ -15,7 +15,7 @@ from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.priorities import policy_purpose
-from ko_tui.ovn.explain.verdict import egress_port, main_outcome, next_hop
+from ko_tui.ovn.explain.trace.verdict import egress_port, main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.verdict import Verdict

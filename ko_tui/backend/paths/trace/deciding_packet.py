@@ -13,8 +13,8 @@ from ko_tui.backend.paths.diagnosis.traced_packet import EcmpSplit
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.proxy import trace_past_proxy
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.explain.verdict import packet_at
+from ko_tui.ovn.explain.trace.explain import explain_trace
+from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import Trace, states_for_answer
 from ko_tui.ovn.packet import Protocol, with_port

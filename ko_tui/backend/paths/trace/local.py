@@ -24,9 +24,9 @@ from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
-from ko_tui.ovn.explain.reasons import reason_text
-from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.explain.verdict import headline, main_outcome
+from ko_tui.ovn.explain.trace.explain import explain_trace
+from ko_tui.ovn.explain.trace.reasons import reason_text
+from ko_tui.ovn.explain.trace.verdict import headline, main_outcome
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.conntrack import Tracker

@@ -19,8 +19,8 @@ from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
-from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
-from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
+from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
 from ko_tui.ovn.verdict import Verdict

@@ -11,9 +11,9 @@ from ko_tui.backend.model.facts.switch_ports import BRIDGE, SwitchPort, SwitchPo
 from ko_tui.backend.paths.trace.ofproto_model import NodePass, PassEnd, TableLookup
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
-from ko_tui.ovn.explain.openflow_release import release_of_stages
-from ko_tui.ovn.explain.openflow_tables import openflow_table
+from ko_tui.ovn.explain.openflow.datapath_actions import describe_datapath_actions
+from ko_tui.ovn.explain.openflow.release import release_of_stages
+from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfTrace, OfVerdict
 from ko_tui.ovn.output.sent_packets import SentPacket, sent_packets
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion

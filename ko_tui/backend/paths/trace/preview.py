@@ -18,7 +18,7 @@ from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
-from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.packet import IP_PROTOCOLS, is_address
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.simulator import simulate_in_network

@@ -40,7 +40,7 @@ from ko_tui.backend.network.nodes.conditions import NoNetworkPlugin
 from ko_tui.backend.network.nodes.daemons import check_release
 from ko_tui.backend.network.nodes.registration import NoChassis
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.ovn.explain.log_ending import log_ending
+from ko_tui.ovn.explain.logs.ending import log_ending
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
 from tests.support.saved import uncached

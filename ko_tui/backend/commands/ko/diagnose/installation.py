@@ -25,7 +25,7 @@ from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.gateways.routes import EmptyRouter
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.logs import LogMessage, group_messages, parse_messages
+from ko_tui.ovn.explain.logs.messages import LogMessage, group_messages, parse_messages
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 

@@ -1,0 +1,133 @@
+"""Explain OpenFlow flows: the purpose of their tables, their matches and their actions."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.openflow.release import (
+    FlowOrLookup,
+    find_landmarks,
+    has_cookie,
+    is_on_integration_bridge,
+)
+from ko_tui.ovn.explain.openflow.syntax import describe_actions, describe_match
+from ko_tui.ovn.explain.openflow.tables import (
+    INTEGRATION_BRIDGE,
+    OpenFlowTable,
+    last_router_stage,
+    openflow_table,
+)
+from ko_tui.ovn.output.dump_flows import OpenFlow
+from ko_tui.ovn.output.ofproto_trace import OfRule
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.util.regex import regex
+
+_METADATA = regex(r"\bmetadata=(\w+)")
+_DUMP_COMMAND = regex(r"\bdump-flows\s+(?:-\S+\s+)*(?P<bridge>[\w.-]+)")
+_ORDINARY_SWITCHING = regex(r"\b(?:NORMAL|FLOOD|LOCAL|cookie=0xdeff105)\b|in_port=\"?patch-(?!br-int)")
+_DATAPATH_FIELD = regex(
+    r"\bmetadata=|->(?:OXM_OF_METADATA|metadata)\b"
+)  # OVN's flows on br-int test or set it
+
+
+class ExplainedOpenFlow(Struct, frozen=True):
+    """One explained flow. Only flows of a dump have ``matches``, ``does`` and ``packets``."""
+
+    table: OpenFlowTable
+    priority: int | None
+    cookie: str  # the first digits of the southbound row that it was made from, or ""
+    source: str  # as it was printed
+    matches: str = ""  # the packets that it selects
+    does: tuple[str, ...] = ()  # one phrase for each action
+    packets: int | None = None
+
+
+def other_bridge(text: str, command: str = "") -> str | None:
+    """Return the bridge of a dump, "" if its name is unknown, or None if it is the integration bridge.
+
+    Without a command, a dump is of another bridge if its flows switch by MAC address.
+    """
+    if dump := _DUMP_COMMAND.search(command):
+        return dump["bridge"] if dump["bridge"] != INTEGRATION_BRIDGE else None
+    return "" if _ORDINARY_SWITCHING.search(text) and not _DATAPATH_FIELD.search(text) else None
+
+
+def describe_other_bridge(bridge: str) -> str:
+    """Return the note that OVN's tables do not apply to a bridge, whose name may be ""."""
+    if bridge:
+        return tr(
+            "Bridge {bridge} is not OVN's integration bridge: OVN's tables do not apply.", bridge=bridge
+        )
+    return tr("These flows are not from OVN's integration bridge: OVN's tables do not apply.")
+
+
+def explain_other_bridge(flows: Iterable[OpenFlow]) -> Iterator[ExplainedOpenFlow]:
+    """Explain the flows of a bridge that OVN does not program. Its tables have no fixed purpose."""
+    for flow in flows:
+        explained = ExplainedOpenFlow(OpenFlowTable(flow.table or 0, ""), flow.priority, "", flow.raw.strip())
+        yield _with_descriptions(explained, flow, logical=False)
+
+
+def explain_openflow(
+    flows: Iterable[FlowOrLookup], version: OvnVersion | None = DEFAULT
+) -> Iterator[ExplainedOpenFlow]:
+    """Explain each flow that has a table. ``version`` is None for an unknown release."""
+    flows = [flow for flow in flows if flow.table is not None]
+    is_router = _classify_datapaths(flows, version) if version is not None else {}
+    for flow in flows:
+        yield _explain_flow(flow, version, is_router.get(_datapath_key(flow)))
+
+
+def _explain_flow(
+    flow: FlowOrLookup, version: OvnVersion | None, is_router: bool | None
+) -> ExplainedOpenFlow:
+    if isinstance(flow, OfRule) and not is_on_integration_bridge(flow):
+        table = OpenFlowTable(flow.table, describe_other_bridge(flow.bridge))
+        return ExplainedOpenFlow(table, flow.priority, "", flow.raw.strip())
+    table = openflow_table(flow.table or 0, version, is_router)
+    explained = ExplainedOpenFlow(
+        table, flow.priority, flow.cookie if has_cookie(flow) else "", flow.raw.strip()
+    )
+    return _with_descriptions(explained, flow, logical=True) if isinstance(flow, OpenFlow) else explained
+
+
+def _with_descriptions(explained: ExplainedOpenFlow, flow: OpenFlow, *, logical: bool) -> ExplainedOpenFlow:
+    return replace(
+        explained,
+        matches=describe_match(flow.match, logical=logical),
+        does=tuple(describe_actions(flow.actions, logical=logical)),
+        packets=flow.packets,
+    )
+
+
+def _datapath_key(flow: FlowOrLookup) -> str:
+    metadata = _METADATA.search(flow.raw)
+    return metadata[1] if metadata else ""
+
+
+def _classify_datapaths(flows: Sequence[FlowOrLookup], version: OvnVersion) -> dict[str, bool | None]:
+    """Return whether each datapath is a router, by its tables and actions; None if they fit a switch too."""
+    tables: dict[str, set[int]] = defaultdict(set)
+    for flow in flows:
+        if datapath := _datapath_key(flow):
+            tables[datapath].add(flow.table or 0)
+    is_router = {datapath: _is_router(numbers, version) for datapath, numbers in tables.items()}
+    for landmark in find_landmarks(flows):
+        if landmark.name.startswith("lr_"):
+            is_router[_datapath_key(landmark.flow)] = True
+    return is_router
+
+
+def _is_router(tables: Iterable[int], version: OvnVersion) -> bool | None:
+    """Return whether a datapath with flows in these tables is a router. A switch has more tables."""
+    candidates = [openflow_table(number, version).stages for number in tables]
+    if any(len(stages) == 1 for stages in candidates):
+        return False
+    if any(stages[1:] == (last_router_stage(version),) for stages in candidates):
+        return True
+    return None

@@ -1,0 +1,33 @@
+"""Explain an output line by line, where it has no parser or its parser does not cover those lines."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.clues import sentences, text_clues
+from ko_tui.ovn.explain.outputs.model import ExplainedState
+
+
+def explain_fragment(text: str) -> ExplainedState | None:
+    """Explain the known lines of a text. Return None if it has none."""
+    clues = text_clues(text)
+    if not clues:
+        return None
+    summary = tr(
+        "Part of an output. Lines recognized: {count} of {total}.",
+        count=len(clues),
+        total=sum(bool(line.strip()) for line in text.splitlines()),
+    )
+    return ExplainedState(summary, sentences(clues, "problems"), sentences(clues, "facts"), kind="fragment")
+
+
+def with_known_lines(state: ExplainedState, text: str) -> ExplainedState:
+    """Return an explanation with the meanings of the known lines of its text."""
+    extra = explain_fragment(text) or ExplainedState("")
+    return replace(
+        state,
+        problems=[*state.problems, *extra.problems],
+        rows=[*state.rows, *extra.rows],
+        critical=state.critical + extra.critical,
+    )

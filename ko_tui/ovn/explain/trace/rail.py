@@ -1,0 +1,179 @@
+"""A trace as one rail from the sender to the receiver: which rows it has, and where to look first."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import Literal
+
+from msgspec import Struct
+
+from ko_tui.ovn.explain.dataflow import earlier_stages, registers_set
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, PathStep, Weight
+from ko_tui.ovn.explain.trace.effect import sets_next_hop
+from ko_tui.ovn.explain.trace.verdict import main_outcome
+from ko_tui.ovn.output.trace_model import MISROUTED, Outcome
+from ko_tui.ovn.verdict import Verdict
+
+_ROUTE_FAULTS = ("resolve", MISROUTED)
+_ROUTINE = ("no_rule", "tracked.")  # effects that every switch on the path has
+
+
+class RailRow(Struct, frozen=True):
+    """A row of the rail. ``stage`` is the index of its stage, or of the stage next to it."""
+
+    kind: Literal["sender", "datapath", "pipeline", "tunnel", "stage", "copies", "step", "receiver"]
+    stage: int
+    step: PathStep | None = None
+
+
+class Rail(Struct, frozen=True):
+    """The stages of a trace in the order in which they are shown.
+
+    ``path`` has the indexes of those that the packet itself passes; the others belong to copies of it, and to packets
+    that OVN makes in its place. ``outcome`` is how the packet ends.
+    """
+
+    trace: ExplainedTrace
+    stages: Sequence[ExplainedStage]
+    path: Sequence[int]
+    outcome: Outcome | None
+
+    @property
+    def ending(self) -> ExplainedTrace:
+        """The trace that has the end of the path."""
+        return self.trace.resumed or self.trace
+
+    @property
+    def verdict(self) -> Verdict:
+        """What becomes of this packet. A Service as a whole may have another verdict."""
+        verdict = self.ending.rule_verdict
+        if verdict is not None and verdict is not Verdict.PARTLY:
+            return verdict
+        return self.outcome.verdict if self.outcome is not None else Verdict.UNKNOWN
+
+    def rows(self, least: Weight, revealed: Collection[int] = ()) -> list[RailRow]:
+        """Return the rows for the stages of at least this weight, and for the ``revealed`` ones."""
+        if not self.stages:
+            return []
+        middle = (self._pipeline_rows if least <= Weight.DETAIL else self._folded_rows)(least, revealed)
+        before = (RailRow("step", 0, step) for step in self.trace.steps_before)
+        after = (RailRow("step", self.path[-1], step) for step in self.trace.steps_after)
+        return [RailRow("sender", 0), *before, *middle, *after, RailRow("receiver", self.path[-1])]
+
+    def deciding_stage(self) -> int:
+        """Return the stage to look at first: the one that decides, else the first that rewrites the packet."""
+        decisive = self._wrong_route()
+        if decisive is None:
+            decisive = self._stopping_stage()
+        return decisive if decisive is not None else self._first_rewrite()
+
+    def deciding_step(self) -> PathStep | None:
+        """Return the part outside of OVN that loses the packet or may lose it, unless a stage stops it."""
+        losses = (step for step in self.trace.steps if step.kind in ("drop", "doubt"))
+        return next(losses, None) if self._stopping_stage() is None else None
+
+    def register_setters(self) -> list[int]:
+        """Return the bookkeeping stages of the path that give a register a value, other than the tier of ACLs."""
+        details = (index for index in self.path if self._weight(index) is Weight.DETAIL)
+        return [index for index in details if self.stages[index].effect.key != "next_tier"]
+
+    def crosses_tunnel(self, index: int) -> bool:
+        """Return whether the packet reaches a stage from another node."""
+        stage = self.stages[index]
+        previous = self.stages[index - stage.distance].node if index >= stage.distance else ""
+        return bool(previous and stage.node) and previous != stage.node
+
+    def _pipeline_rows(self, least: Weight, revealed: Collection[int]) -> Iterator[RailRow]:
+        for index, stage in enumerate(self.stages):
+            if self.crosses_tunnel(index):
+                yield RailRow("tunnel", index)
+            if index == 0 or stage.block is not self.stages[index - 1].block:
+                yield RailRow("pipeline", index)
+            if index in revealed or self._weight(index) >= least:
+                yield RailRow("stage", index)
+
+    def _folded_rows(self, least: Weight, revealed: Collection[int]) -> list[RailRow]:
+        rows: list[RailRow] = []
+        for index in self.path:
+            if self.crosses_tunnel(index) and self._ends_in_heading(rows):
+                rows.pop()  # the row of the tunnel names the same datapath
+            if self.crosses_tunnel(index) or (least < Weight.CRUCIAL and self._enters_datapath(index)):
+                rows.append(RailRow("datapath", index))
+            if index in revealed or self._weight(index) >= least:
+                rows.append(RailRow("stage", index))
+        if len(self.path) < len(self.stages):
+            rows.append(RailRow("copies", self.path[-1]))
+        return rows
+
+    def _ends_in_heading(self, rows: Sequence[RailRow]) -> bool:
+        return bool(rows) and rows[-1].kind == "datapath" and not self.crosses_tunnel(rows[-1].stage)
+
+    def _enters_datapath(self, index: int) -> bool:
+        stage = self.stages[index]
+        if index < stage.distance:
+            return True
+        return stage.pipeline == "ingress" and stage.block is not self.stages[index - stage.distance].block
+
+    def _weight(self, index: int) -> Weight:
+        """Return the weight of a stage. What every switch does counts only next to the sender and the receiver."""
+        stage = self.stages[index]
+        at_end = any(stage.block is self.stages[edge].block for edge in (self.path[0], self.path[-1]))
+        is_routine = stage.effect.key.startswith(_ROUTINE)
+        if stage.effect.weight is Weight.MAJOR and not is_routine:
+            return Weight.CRUCIAL
+        if stage.effect.weight > Weight.DETAIL and (at_end or not is_routine):
+            return stage.effect.weight
+        return (
+            Weight.DETAIL if any(register.value != "0" for register in registers_set(stage)) else Weight.IDLE
+        )
+
+    def _wrong_route(self) -> int | None:
+        """Return the stage that chose the next hop, if that is where the packet goes wrong."""
+        outcome = main_outcome(self.trace.trace)
+        if outcome is None or outcome.reason not in _ROUTE_FAULTS:
+            return None
+        return next((index for index in reversed(self.path) if sets_next_hop(self.stages[index])), None)
+
+    def _stopping_stage(self) -> int | None:
+        outcome = self.outcome
+        if outcome is None or outcome.verdict in (Verdict.DELIVERED, Verdict.REPLIED):
+            return None
+        decided = outcome.decided or outcome.stage
+        return next((index for index in self.path if self.stages[index].stage is decided), None)
+
+    def _first_rewrite(self) -> int:
+        """Return the first rewrite that lasts; without one, the first stage of the highest weight."""
+        rewrites = (
+            index
+            for index in self.path
+            if self._weight(index) is Weight.CRUCIAL
+            and self.stages[index].effect.kind == "rewrite"
+            and not self._is_overruled(index)
+        )
+        return next(rewrites, max(self.path, key=self._weight, default=0))
+
+    def _is_overruled(self, index: int) -> bool:
+        """Return whether a later stage of the same router replaces the next hop that a stage chose."""
+        stage = self.stages[index]
+        later = (self.stages[other] for other in self.path if other > index)
+        return sets_next_hop(stage) and any(
+            other.block is stage.block and sets_next_hop(other) for other in later
+        )
+
+
+def make_rail(trace: ExplainedTrace) -> Rail:
+    """Return the rail of a trace. After a wait for ARP or ND it follows the packet, not the request."""
+    stages = trace.stages
+    outcome = main_outcome(trace.trace)
+    if trace.resumed is not None:
+        stages = [*stages[: _last_stage(stages, outcome) + 1], *trace.resumed.stages]
+        outcome = main_outcome(trace.resumed.trace)
+    if not stages:
+        return Rail(trace, (), (), outcome)
+    last = _last_stage(stages, outcome)
+    return Rail(trace, stages, sorted([last, *earlier_stages(stages, last)]), outcome)
+
+
+def _last_stage(stages: Sequence[ExplainedStage], outcome: Outcome | None) -> int:
+    ends_at = outcome.stage if outcome is not None else None
+    return next((index for index, stage in enumerate(stages) if stage.stage is ends_at), len(stages) - 1)
