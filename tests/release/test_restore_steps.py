@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/operations/test_restore_steps.py`` that take long."""
+"""The tests of ``tests/unit/ko/test_restore_steps.py`` that take long."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ ELSEWHERE = {
     "app.redraw": ("tests.integration.e2e.test_keyboard", "test_what_another_program_has_written_is_redrawn"),
     "trace.follow": ("tests.lab.test_follow", "test_on_the_trace_screen"),
     "trace.probe": ("tests.lab.test_follow", "test_on_the_trace_screen"),
-    "capture.trace": ("tests.lab.test_capture_screen", "test_a_packet_is_seen_looked_at_and_traced"),
+    "capture.trace": ("tests.lab.test_tcpdump_screen", "test_a_packet_is_seen_looked_at_and_traced"),
 }
 
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/status/test_pod_network.py`` that take long."""
+"""The tests of ``tests/unit/why/test_pod_network.py`` that take long."""
 
 from __future__ import annotations
 
