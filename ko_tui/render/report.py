@@ -18,6 +18,7 @@ from ko_tui.util.escaping import visible
 if TYPE_CHECKING:
     from ko_tui.backend.commands.report_result import ReportResult
 
+ALWAYS_SHOWN = ("subnet.addresses",)
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once
 
 
@@ -49,7 +50,7 @@ def report_lines(
     shown = [
         check
         for check in checks
-        if show_passed or check.severity is not Severity.OK or check.key in _ALWAYS_SHOWN
+        if show_passed or check.severity is not Severity.OK or check.key in ALWAYS_SHOWN
     ]
     if not in_order:
         shown = causes_first(shown, lambda check: (check.key, check.object))

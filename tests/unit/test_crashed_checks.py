@@ -63,9 +63,9 @@ def keys(findings: list[Finding]) -> set[str]:
     [
         ("map", "network.gateways.routes._faulty_routes"),
         ("pods dhcp-pod", "network.gateways.routes._faulty_routes"),
-        ("pods dhcp-pod", "commands.inventory.pod_survey.PolicyCheck"),
-        ("why default/client", "commands.inventory.pod_checks.PolicyCheck"),
-        ("why default/client", "commands.inventory.pod_checks.pod_subjects"),
+        ("pods dhcp-pod", "commands.pod_states.pod_survey.PolicyCheck"),
+        ("why default/client", "commands.why.pod_checks.PolicyCheck"),
+        ("why default/client", "commands.why.pod_checks.pod_subjects"),
         ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "paths.reach.tracer.plan_between"),
         (PING, "paths.diagnosis.details.policy_difference"),

@@ -3,7 +3,7 @@
 The parser, the help, the ``:`` line, JSON and the MCP schema all come from these two classes. A command has three
 parts; ``whois`` is a short example of each.
 
-**1. The query and its result**, in ``backend/<feature>/``::
+**1. The query and its result**, in ``backend/commands/NAME/query.py``::
 
     class PingResult(Result, frozen=True):            # has ``ok`` and ``findings`` already
         replies: int
@@ -43,8 +43,8 @@ The type of a field decides how it is parsed, so its names must be imported at r
 Global options, such as ``-n`` or ``--snapshot``, are in ``cluster.options``. For ``--at`` see
 ``Query.cluster_options``. A command that repeats or streams sets ``Query.streams`` and calls ``Frontend.update``,
 ``emit`` or ``write``. Long work reports through ``backend.access.progress``.
-Helpers that several commands share: ``trace.ping_note``, ``cluster.selection`` and
-``operations.leftover_notes``.
+Helpers that several commands share: ``trace.ping_note``, ``model.names.selection`` and
+``temporary.leftover_notes``.
 """
 
 from __future__ import annotations

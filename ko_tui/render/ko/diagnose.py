@@ -11,15 +11,12 @@ from ko_tui.render.finding import not_checked_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut, spaced, text_lines
 from ko_tui.render.page import Page
-from ko_tui.render.report import render_report, report_heading, report_lines
+from ko_tui.render.report import ALWAYS_SHOWN, render_report, report_heading, report_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.ko.diagnose.query import Diagnose
     from ko_tui.backend.commands.report_result import ReportResult
-
-
-_ALWAYS_SHOWN = ("subnet.addresses",)
 
 
 def render_diagnosis(result: ReportResult, query: Diagnose, page: Page) -> list[Line]:
@@ -31,7 +28,7 @@ def render_diagnosis(result: ReportResult, query: Diagnose, page: Page) -> list[
     in_full: list[Finding] = []
     notes: dict[str, list[Finding]] = {}
     for check in causes_first(result.checks, lambda check: (check.key, check.object)):
-        if check.severity not in (Severity.OK, *NOTES) or check.key in _ALWAYS_SHOWN:
+        if check.severity not in (Severity.OK, *NOTES) or check.key in ALWAYS_SHOWN:
             in_full.append(check)
         elif check.severity is Severity.INFO:
             notes.setdefault(check.title, []).append(check)

@@ -1,0 +1,1 @@
+"""What all screens share. ``base.py`` puts the parts together."""

@@ -1,0 +1,1 @@
+"""The commands about ko-tui itself: its permissions and its leftovers."""

@@ -1,0 +1,1 @@
+"""The state of a pod's network, as both ``pods`` and ``why`` report it."""

@@ -1,0 +1,1 @@
+"""Capture and decode real packets, for ``tcpdump`` and ``follow``."""

@@ -1,1 +1,1 @@
-"""Explanations of the state that the tools of OVN, Open vSwitch and Linux print. ``outputs.py`` is the entry point."""
+"""Explanations of the state that the tools of OVN, Open vSwitch and Linux print. ``explain.py`` is the entry point."""

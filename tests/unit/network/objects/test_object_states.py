@@ -243,7 +243,7 @@ class LiveCluster:
         self.seconds = 0.0
         for module in (
             "access.cluster.cache",
-            "model.state.clock",
+            "model.facts.clock",
             "access.cluster.question",
             "model.checks",
             "model.model",
