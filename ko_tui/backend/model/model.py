@@ -124,7 +124,7 @@ class Model:
     """One state of a cluster: live, saved, past, or after a change. Callers must not change what it returns.
 
     A failed read raises UnreadError; a kind that is not installed has no objects. Reads through ``cluster`` are not
-    recorded: put them into a fact (``facts.py``). A model that ``is_narrow`` requests single objects and namespaces in
+    recorded: put them into a fact (``fact.py``). A model that ``is_narrow`` requests single objects and namespaces in
     place of whole kinds, and lasts for one question. One that ``is_fresh`` uses no fact from before its question.
     Commands run only within the ``budget``; without one, wherever a check needs them. Threads may share a model that
     is never updated.

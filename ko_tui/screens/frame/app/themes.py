@@ -12,7 +12,7 @@ from ko_tui.config import ANSI
 from ko_tui.util.data_files import load_toml
 
 THEMES = [
-    Theme(name, **colours) for name, colours in load_toml(Path(__file__).parents[1] / "themes.toml").items()
+    Theme(name, **colours) for name, colours in load_toml(Path(__file__).with_name("themes.toml")).items()
 ]
 MUTED_BLEND = 0.62  # from the background towards the foreground
 
