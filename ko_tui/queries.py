@@ -48,6 +48,7 @@ class CommandEntry(NamedTuple):
     examples: Mapping[str, str]
     renderer: str = ""
     tools: tuple[ToolSpec, ...] = ()
+    synonyms: tuple[str, ...] = ()  # what people type instead; the error suggests this command
     all_namespaces: bool = False  # whether its help lists -A
 
 
@@ -60,6 +61,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("check the health of the network"),
         query="ko_tui.backend.commands.status.query:Status",
         renderer="ko_tui.render.status.health:render_status",
+        synonyms=("health", "cluster-info", "top", "rollout", "componentstatuses", "cs"),
         examples={
             "": N_("Check the network, and list the most serious problems first"),
             "-o prometheus": N_("Print each finding as a metric"),
@@ -76,6 +78,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("find out why a pod, an address or a connection fails"),
         query="ko_tui.backend.commands.why.query:Why",
         renderer="ko_tui.render.why:render_why",
+        synonyms=("describe", "debug"),
         examples={
             "tenant-b -n vpc2": N_("Find out why a pod has no network"),
             "default/server prod/api tcp 80": N_("Find out why a connection fails"),
@@ -145,6 +148,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("propose changes that make a connection work"),
         query="ko_tui.backend.commands.fix.query:Fix",
         renderer="ko_tui.render.fix.repairs:render_fix",
+        synonyms=("repair",),
         examples={
             "default/server prod/api tcp 80": N_("List the repairs for a connection"),
             "default/server prod/api tcp 80 --manifest 1": N_("Print the first repair as a manifest"),
@@ -181,6 +185,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("list pods with their network state, problems first"),
         query="ko_tui.backend.commands.pods.query:Pods",
         renderer="ko_tui.render.pods:render_pods",
+        synonyms=("get", "list", "ls", "all"),
         examples={
             "--problems": N_("List the pods with a network problem, in all namespaces"),
             "-n default -l app=web -o wide": N_("List pods by label, with their MAC address, subnet and VPC"),
@@ -216,6 +221,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("find the owner of an IP or MAC address"),
         query="ko_tui.backend.commands.whois.query:Whois",
         renderer="ko_tui.render.whois:render_whois",
+        synonyms=("lookup", "find"),
         examples={"203.0.113.10": N_("Find the owner of an address")},
         tools=(ToolSpec("Who has an IP or MAC address? Also finds objects by name. Next: trace."),),
     ),
@@ -241,6 +247,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("show what changed in the network, and when"),
         query="ko_tui.backend.commands.changes.query:Changes",
         renderer="ko_tui.render.changes:render_changes",
+        synonyms=("events", "event", "ev", "history"),
         examples={
             "--since 2h": N_("List the changes of the last two hours"),
             "svc/default/empty": N_("List the changes of one object"),
@@ -253,6 +260,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("show VPCs, subnets and gateways as a tree"),
         query="ko_tui.backend.commands.map.query:NetworkMap",
         renderer="ko_tui.render.map:render_map",
+        synonyms=("topology", "eip", "eips", "fip", "fips", "snat", "dnat", "nat"),
         examples={"": N_("Show all VPCs with their subnets and gateways")},
         tools=(ToolSpec("Which VPCs, subnets and gateways exist, and how are they connected? Next: trace."),),
     ),
@@ -261,6 +269,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("show which connections a change would break or allow"),
         query="ko_tui.backend.commands.what_if.query:WhatIf",
         renderer="ko_tui.render.what_if:render_what_if",
+        synonyms=("apply", "diff", "dry-run"),
         examples={
             "-f policy.yaml": N_("Predict the effect of applying a manifest"),
             "-f policy.yaml --delete": N_("Predict the effect of deleting its objects"),
@@ -348,6 +357,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("capture packets of pods, VMs and nodes"),
         query="ko_tui.backend.commands.ko.tcpdump.query:Tcpdump",
         renderer="ko_tui.render.ko.tcpdump:render_tcpdump",
+        synonyms=("capture",),
         examples={"default/client -c 10 udp port 53": "", "default/client -w client.pcap": ""},
     ),
     "diagnose": CommandEntry(
@@ -418,6 +428,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("check what your user is allowed to do"),
         query="ko_tui.backend.commands.admin.preflight:Preflight",
         renderer="ko_tui.render.admin.preflight:render_preflight",
+        synonyms=("auth", "can-i"),
         examples={"--as jane": ""},
     ),
     "config": CommandEntry(

@@ -32,6 +32,10 @@ def run_builtin(name: str, before: Sequence[str], after: Sequence[str]) -> int:
             print(exit_status_help())
         case "completion":
             print(_completion_script(after))
+        case _ if before and _is_unknown_option(before[-1]):  # the word may be its value
+            raise UsageError(
+                tr("Unknown option: {name}.", name=before[-1]), tr("ko-tui options lists the options.")
+            )
         case _:
             from ko_tui.cli.corrections import correction  # loads the queries
 
@@ -39,6 +43,10 @@ def run_builtin(name: str, before: Sequence[str], after: Sequence[str]) -> int:
             note(tr("unknown command: {word!r}. {meant}", word=name, meant=hint))
             return UsageError.exit_code
     return 0
+
+
+def _is_unknown_option(word: str) -> bool:
+    return word.startswith("--") and "=" not in word and word not in screen_parser().flags
 
 
 def _version_text(args: Sequence[str]) -> str:

@@ -22,23 +22,8 @@ from ko_tui.queries import QUERIES
 from ko_tui.util.regex import regex
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
-_SYNONYMS = {
-    "status": ("health", "cluster-info", "top", "rollout", "componentstatuses", "cs"),
-    "status -o prometheus": ("metrics", "prometheus"),
-    "why": ("describe", "debug"),
-    "fix": ("repair",),
-    "pods": ("get", "list", "ls", "all"),
-    "whois": ("lookup", "find"),
-    "changes": ("events", "event", "ev", "history"),
-    "map": ("topology", "eip", "eips", "fip", "fips", "snat", "dnat", "nat"),
-    "what-if": ("apply", "diff", "dry-run"),
-    "tcpdump": ("capture",),
-    "preflight": ("auth", "can-i"),
-}
-"""What people type in place of each command."""
-_COMMANDS = {word: command for command, words in _SYNONYMS.items() for word in words} | {
-    command: command for command in QUERIES
-}
+_COMMANDS = {word: name for name, command in QUERIES.items() for word in (name, *command.synonyms)}
+_COMMANDS |= dict.fromkeys(("metrics", "prometheus"), "status -o prometheus")
 _PROBES = ("ping", "curl", "traceroute", "exec", "wget", "nc", "telnet", "dig", "nslookup", "port-forward")
 _HOST = regex(r"[a-z]+://[^@\s]+|[\w.:\[\]][\w./:\[\]-]*")
 _KUBECTL_FLAGS = (

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/pods/test_port_states.py`` that take long."""
+"""The tests of ``tests/unit/pods/test_pod_states.py`` that take long."""
 
 from __future__ import annotations
 

@@ -132,7 +132,7 @@ def test_standard_output(running_lab: RunningLab, tmp_path: Path) -> None:
     commands = (
         ["nbctl", "show"],
         ["trace", "default/client", "default/server", "icmp"],
-        ["rbac"],
+        ["rbac", "--kube-ovn-namespace", "kube-system"],
         ["--help"],
         ["help", "trace"],
     )

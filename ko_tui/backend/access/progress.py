@@ -16,7 +16,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from typing import TypeVar
 
@@ -151,6 +151,13 @@ def counted(items: Collection[T], template: str, **values: object) -> Iterator[T
 def check_cancelled() -> None:
     """Raise RequestCancelledError if the work was cancelled. Call it in long loops that have no step."""
     raise_if_cancelled(current_cancel())
+
+
+def cancellable(cancel: Cancel | None) -> AbstractContextManager[None]:
+    """Return a block in which ``cancel`` is the :func:`current_cancel`, unless a front end tracks the work already."""
+    if cancel is None or current_cancel() is not None:
+        return nullcontext()
+    return tracking(cancel, lambda _text: None)
 
 
 def current_cancel() -> Cancel | None:

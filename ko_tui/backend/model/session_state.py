@@ -16,6 +16,7 @@ T = TypeVar("T")
 
 # In seconds.
 EXPLANATION_AGE = 300.0
+TRACE_AGE = 120.0
 STATUS_AGE = 9.0
 STRICT_STATUS_AGE = 60.0  # in strict mode, where the databases are not followed
 
@@ -36,13 +37,15 @@ def state_since_refresh(cluster: Cluster, kind: Callable[..., T], **options: obj
 class Explanations(Generic[T]):
     """What was found out about lasting problems, by their identity. Each use has a subclass as its state."""
 
+    _max_age = EXPLANATION_AGE
+
     def __init__(self) -> None:
         self._found: dict[Hashable, Cached[T]] = {}
 
     def of(self, identity: Hashable, explain: Callable[[], T]) -> T:
         """Return the explanation of a problem. ``explain`` is called for a new problem, and then rarely."""
         found = self._found.get(identity)
-        if found is None or found.age > EXPLANATION_AGE:
+        if found is None or found.age > self._max_age:
             found = self._found[identity] = Cached(explain(), now())
         return found.value
 
@@ -50,6 +53,12 @@ class Explanations(Generic[T]):
         """Forget all other problems. One that comes back has a new cause."""
         for identity in set(self._found).difference(lasting):
             self._found.pop(identity, None)
+
+
+class TracedExplanations(Explanations[T]):
+    """Explanations from the present state of the nodes, which changes sooner than the history of a problem."""
+
+    _max_age = TRACE_AGE
 
 
 def share_status(cluster: Cluster, status: object) -> None:

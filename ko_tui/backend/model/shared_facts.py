@@ -11,7 +11,7 @@ from math import inf
 from typing import TypeVar, TypeVarTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.cluster.question import THIS_QUESTION, current_question
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import ExecCancelledError, RequestCancelledError
 from ko_tui.backend.model.current import current_model, using_model
@@ -22,6 +22,7 @@ T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
 # In seconds.
+MIN_AGE = 1.0  # outside of a question
 OBJECTS_AGE = 10.0
 POD_AGE = 10.0
 LOG_AGE = 30.0
@@ -32,6 +33,8 @@ FAULTY_POD_AGE = 120.0
 
 
 def _max_age(cluster: Cluster, usual: float) -> float:
+    if current_question() is None:
+        usual = max(usual, MIN_AGE)
     return current_model(cluster).max_age(usual) if cluster.live else usual
 
 
@@ -46,7 +49,7 @@ def _shared(function: Callable[[Cluster, *Ts], T], usual_age: float) -> Callable
 
 
 def question_fact(function: Callable[[Cluster, *Ts], T]) -> Callable[[Cluster, *Ts], T]:
-    """Decorate a function that each question calls once."""
+    """Decorate a function that each question calls once. Outside of one, calls in quick succession share it."""
     return _shared(function, THIS_QUESTION)
 
 

@@ -32,7 +32,7 @@ def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterato
     else:
         yield from map(Note, skipped_notes(result))
         yield from section_lines(result, page.width, everything=query.all)
-        if not result.sections:
+        if not result.sections and not any(finding.next_step for finding in result.findings):
             yield Note(
                 tr(
                     "The input format was not recognized. ko-tui explain reads traces, flows, lists and logs "

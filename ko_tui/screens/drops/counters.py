@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 FIRST_SECONDS = 2.0  # until the second reading, which is the first with rates
 REFRESH_SECONDS = 5  # between two readings
 NODES_PER_TURN = 16
-IDLE_SECONDS = 20.0  # between two readings while no key is pressed
+IDLE_SECONDS = 25.0  # between two readings while no key is pressed
 TREND_SECONDS = 60
 TREND_CELLS = 12
 NO_LOGICAL_FLOW = N_("No logical flow: ovn-controller created this flow itself.")

@@ -12,6 +12,7 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
+from ko_tui.screens.frame.app.timing import Timing
 from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running
 from tests.lab.screens.idle import ScreenClock, split_requests
 from tests.support.lab.round_trips import PATIENT
@@ -52,7 +53,7 @@ def screen_on_lab(running: Running, running_lab: RunningLab, clock: ScreenClock)
         async with running(
             open_session=lambda: open_session(options),
             settings=Settings(start=mode),
-            timing=ALL_POD_STATES,
+            timing=ALL_POD_STATES._replace(status_refresh=Timing().status_refresh),
             settle=False,
         ) as driven:
             await driven.until(lambda: driven.app.screen.load_started, "the first load")

@@ -61,3 +61,10 @@ def test_rejected_arguments_are_rewritten(
     with pytest.raises(SystemExit):
         main(typed.split())
     assert f"ko-tui {suggested}?" in capsys.readouterr().err
+
+
+def test_the_value_of_an_unknown_option_is_not_taken_for_a_command(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    assert main(["--zone", "b", "trace", "a", "b"]) == 2
+    assert "--zone" in capsys.readouterr().err

@@ -83,3 +83,9 @@ def test_problems_is_no_text_filter() -> None:
 
 def test_quotes_keep_a_word_together() -> None:
     assert split_words("when a b --since '2026-12-22 14:00'")[-1] == "2026-12-22 14:00"
+
+
+def test_a_field_of_the_packet_as_an_option_is_corrected() -> None:
+    with pytest.raises(UsageError) as raised:
+        read_words("trace", "client server --ttl 1")
+    assert "ttl=" in raised.value.next_step

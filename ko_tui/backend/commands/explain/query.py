@@ -30,9 +30,9 @@ _TRACES = N_("traces")
 
 
 class Explain(Query[ExplainResult], frozen=True):
-    """Explain a table, register, field or action of OVN; with --context or a snapshot, for that cluster's release.
-    Also explains traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch, Kubernetes events, errors,
-    and the output of conntrack. Works offline."""
+    """Explain a term of OVN, or the traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch. Also explains
+    Kubernetes events, errors, and the output of conntrack. Works offline. With --context or a snapshot, a table,
+    register, field or action is explained for that cluster's release."""
 
     file: Annotated[
         str,

@@ -12,7 +12,7 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.findings import unread_finding
-from ko_tui.backend.model.session_state import Explanations, state_since_refresh
+from ko_tui.backend.model.session_state import TracedExplanations, state_since_refresh
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.pinger import PingerProblem
 from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
@@ -23,7 +23,7 @@ from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.verdict import Verdict
 
 
-class _Traces(Explanations[Finding]):
+class _Traces(TracedExplanations[Finding]):
     """The trace of each connection on which a pinger fails."""
 
 
@@ -42,7 +42,7 @@ def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: C
     if first is None:
         return list(findings)
     connection = losses[first.key, first.object].connection
-    traced = traces.of(connection, lambda: run_check(_trace, cluster, first.key, connection))
+    traced = run_check(traces.of, connection, lambda: _trace(cluster, first.key, connection))
     if isinstance(traced, Crash):
         return [*findings, traced]
     return [_with_trace(item, traced) if item is first else item for item in findings]

@@ -42,9 +42,15 @@ def unchecked_policies(cluster: Cluster, endpoint: Endpoint) -> UncheckedPolicie
 
 
 @object_fact
+def _all_policies(cluster: Cluster) -> Sequence[KubeObject]:
+    return cluster.source.list(NETWORK_POLICIES).items
+
+
+@object_fact
 def _policies_by_pod(cluster: Cluster, namespace: str) -> Mapping[str, UncheckedPolicies]:
-    listing = cluster.source.list(NETWORK_POLICIES)
-    policies = [decode_policy("NetworkPolicy", item) for item in listing.items if item.namespace == namespace]
+    policies = [
+        decode_policy("NetworkPolicy", item) for item in _all_policies(cluster) if item.namespace == namespace
+    ]
     if not policies:
         return {}
     pods = cluster.source.list(PODS, namespace=namespace).items

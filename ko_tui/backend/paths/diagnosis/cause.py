@@ -30,7 +30,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.model.rows import address_set
-from ko_tui.backend.model.shared_facts import object_fact
+from ko_tui.backend.model.shared_facts import object_fact, survey_fact
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
     denying_rule,
@@ -419,7 +419,7 @@ def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str
     return _labels_by_uid(cluster).get(pod.uid, {})
 
 
-@object_fact
+@survey_fact
 def _labels_by_uid(cluster: Cluster) -> Mapping[str, Mapping[str, str]]:
     return {item.metadata.uid: item.labels for item in cluster.objects(PODS)}
 

@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import NETWORK_POLICIES, PODS, NotInSnapshotError
-from ko_tui.backend.model.shared_facts import object_fact
+from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.i18n import N_, join, tr
@@ -107,7 +107,7 @@ def workload_key(pod: Endpoint) -> str:
     return f"{pod.namespace}/{workload or pod.short_name}"
 
 
-@object_fact
+@survey_fact
 def _pod_metadata(cluster: Cluster) -> Mapping[tuple[str, str], KubeObject]:
     """Return the labels of all pods by namespace and name; none if the source has only OVN's databases."""
     try:

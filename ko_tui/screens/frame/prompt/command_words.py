@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from ko_tui.backend.commands.query_fields import query_fields
 from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS
+from ko_tui.backend.paths.trace.request import SETTINGS
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address
@@ -129,6 +130,8 @@ def _find_option(mode: str, given: str, command: str) -> ScreenOption:
     advice = tr("It takes no options in the TUI.")
     if honoured:
         advice = tr("Options: {names}", names=" ".join(option.names[0] for option in honoured))
+    if mode == "trace" and given in (f"--{setting.option}" for setting in SETTINGS):
+        advice = tr("Write it as {name}=VALUE.", name=given.removeprefix("--"))
     if given in SCREEN_EQUIVALENTS:
         advice = tr(SCREEN_EQUIVALENTS[given])
     raise UsageError(
