@@ -192,6 +192,7 @@ def killed(own_api: ApiOnlyLab) -> list[str]:
     return names
 
 
+@pytest.mark.slow
 def test_a_killed_run_is_told_of_and_removed(
     own_api: ApiOnlyLab, killed: list[str], capsys: pytest.CaptureFixture[str], state: Path
 ) -> None:

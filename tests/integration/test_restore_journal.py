@@ -6,6 +6,7 @@ import stat
 import tempfile
 from pathlib import Path
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -28,6 +29,7 @@ def test_what_is_written_is_read(journal: RestoreJournal) -> None:
         assert stat.S_IMODE(Path(journal.path).stat().st_mode) == 0o600
 
 
+@pytest.mark.slow
 @given(journals, journals, st.data())
 def test_a_write_that_was_cut_off_leaves_the_old_one(
     old: RestoreJournal, new: RestoreJournal, data: st.DataObject

@@ -62,7 +62,7 @@ def order(stage: FlowTable) -> list[str]:
     return [flow.uuid for flow in sorted(stage.all_flows(), key=lambda flow: (flow.rank, flow.uuid))]
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("seed", range(3))
 def test_as_one_made_anew(version: str, seed: int) -> None:

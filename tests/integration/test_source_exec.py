@@ -79,6 +79,7 @@ def test_tens_of_megabytes_out(source: LiveSource) -> None:
     assert digest.hexdigest() == done.stderr.decode().split()[0]
 
 
+@pytest.mark.slow
 def test_tens_of_megabytes_in_and_back(source: LiveSource) -> None:
     """More than any buffer holds, both ways at once: reading must go on while writing."""
     blob = os.urandom(30 * MB)
@@ -130,6 +131,7 @@ def test_a_container_that_does_not_run(lab: ApiOnlyLab, source: LiveSource, refu
         source.exec(PodRef("default", "completed"), ["true"])
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("code", "kind"), [(401, UnauthorizedError), (403, ForbiddenError), (404, ContainerNotFoundError), (410, Exception),
                        (500, ApiUnavailableError), (503, ApiUnavailableError), (429, ApiUnavailableError)]
@@ -209,6 +211,7 @@ def test_a_frozen_program_meets_its_deadline(lab: ApiOnlyLab, source: LiveSource
         source.exec(CLIENT, ["sleep", "60"], timeout=0.5)
 
 
+@pytest.mark.slow
 def test_a_peer_that_falls_silent_is_noticed(lab: ApiOnlyLab) -> None:
     lab.faults.add("silent_peer", after=10)
     with (
@@ -219,6 +222,7 @@ def test_a_peer_that_falls_silent_is_noticed(lab: ApiOnlyLab) -> None:
     assert "No data from" in str(caught.value) and caught.value.stdout == b"0123456789"
 
 
+@pytest.mark.slow
 def test_a_quiet_command_is_left_alone_while_the_peer_answers(lab: ApiOnlyLab) -> None:
     with opened(lab, timing=ExecTiming(ping=0.05, silence=2.0)) as source:
         done = source.exec(CLIENT, ["sh", "-c", "sleep 3; echo late"])
@@ -394,6 +398,7 @@ def test_more_than_a_pod_should_run_wait(lab: ApiOnlyLab, source: LiveSource) ->
     assert len(counts) == 3 * SHORT_PER_POD and max(counts) == SHORT_PER_POD
 
 
+@pytest.mark.slow
 def test_one_dead_pod_does_not_keep_the_others_waiting(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("freeze_program", pod="default/client$")
     late: list[ExecError] = []
@@ -447,6 +452,7 @@ def test_an_exec_renews_its_token_once(lab: ApiOnlyLab) -> None:
         assert source.exec(CLIENT, ["echo", "x"]).stdout == b"x\n"
 
 
+@pytest.mark.slow
 def test_every_descriptor_is_given_back(source: LiveSource) -> None:
     def count() -> int:
         return len(list(Path("/proc/self/fd").iterdir()))
@@ -468,6 +474,7 @@ def no_process_left(lab: ApiOnlyLab) -> Iterator[None]:
     assert pid is None or not Path(f"/proc/{pid}").exists()
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("how", [signal.SIGHUP, signal.SIGTERM, signal.SIGKILL])
 def test_when_ko_tui_dies_the_remote_process_ends(lab: ApiOnlyLab, how: signal.Signals) -> None:
     """A terminal that goes away, or worse: the socket goes with the process, and the stream with the socket."""
@@ -489,6 +496,7 @@ def test_when_ko_tui_dies_the_remote_process_ends(lab: ApiOnlyLab, how: signal.S
     ended(lab)
 
 
+@pytest.mark.slow
 def test_a_silent_stream_leaves_no_process(lab: ApiOnlyLab, source: LiveSource) -> None:
     """Its output is not read any more, and it ignores SIGTERM, as the tools of OVN do then."""
     words = ["sh", "-c", "trap '' TERM; echo $$ > pid; exec yes"]
@@ -497,6 +505,7 @@ def test_a_silent_stream_leaves_no_process(lab: ApiOnlyLab, source: LiveSource) 
     ended(lab)
 
 
+@pytest.mark.slow
 def test_many_pods_of_which_some_never_answer(lab: ApiOnlyLab, source: LiveSource) -> None:
     """Those that answer are done while the silent ones still wait: these are let go only when all others have come."""
     listed = [p for p in source.list(PODS).items if p.status["phase"] == "Running"]

@@ -114,6 +114,7 @@ def test_logs(lab: ApiOnlyLab, source: LiveSource) -> None:
 # -- pages ---------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_an_expired_page_starts_the_list_again(many: ApiOnlyLab) -> None:
     many.faults.add("expired_continue", times=1)
     seen: list[Sequence[KubeObject]] = []

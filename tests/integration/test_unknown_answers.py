@@ -70,7 +70,7 @@ def lab() -> Iterator[ApiOnlyLab]:
         yield found
 
 
-@pytest.mark.sample(every=5)
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS)
 def test_nothing_is_claimed(
     lab: ApiOnlyLab, line: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fault: str

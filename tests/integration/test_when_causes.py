@@ -58,7 +58,7 @@ def states_in(
         return list(connection_history(session, parse_words(connection.split())).states)
 
 
-@pytest.mark.sample(every=8)
+@pytest.mark.sample(every=16)
 @pytest.mark.parametrize("index", range(len(BREAKS)), ids=lambda index: f"{index}-{BREAKS[index].cause}")
 def test_the_change_that_owns_the_deciding_row_is_the_cause(
     logs: tuple[DatabaseLog, DatabaseLog], index: int

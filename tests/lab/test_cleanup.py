@@ -77,6 +77,7 @@ def leave_journal(server: str) -> None:
     (directory() / f"{RUN}.json").write_text(json.dumps(journal))
 
 
+@pytest.mark.slow
 def test_a_killed_run_is_undone(running_lab: RunningLab, lab_cluster: Lab, line: CommandLine) -> None:
     lab_cluster.nbctl("set", "NB_Global", ".", f"options:{DOMAIN}=7")
     lab_cluster.sync()

@@ -21,7 +21,7 @@ from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import ask
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 CLIENT, SERVER, NODE = "default/server", "default/web-1", "kube-ovn-worker"
 POD, DNS, WEB = "10.16.0.13 tcp 8080", "10.96.0.10 udp 53", "10.96.0.100 tcp 80"
 NODE_PORT, OUTSIDE = "172.18.0.3 tcp 30080", "198.51.100.7 tcp 7070"
@@ -185,7 +185,6 @@ def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target
     assert sum(request.path.endswith("/exec") for request in lab.audit[before:]) <= 30
 
 
-@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.reason)
 def test_loss_is_named_and_its_advice_runs(lab: RunningLab, case: Case) -> None:
     with changed(lab, case.change, case.undo):

@@ -45,7 +45,7 @@ def more_rules(lab_cluster: Lab) -> Iterator[None]:
         yield
 
 
-@pytest.mark.sample(every=5)
+@pytest.mark.sample(every=15)
 @pytest.mark.parametrize("kind", KINDS + REPLACED, ids=lambda kind: kind.name)
 def test_the_rule_and_the_object_are_named(session: Cluster, lab_cluster: Lab, kind: Kind) -> None:
     before = read_drop_counters(session)
@@ -71,6 +71,7 @@ def test_a_custom_vpc_counts_packets_without_a_route_as_held(session: Cluster, l
     assert all("no route" in row.rule for row in drops.rows if row.where == NO_ROUTE_BUT_FALLBACK.where)
 
 
+@pytest.mark.slow
 def test_packets_that_no_acl_allows(session: Cluster, lab_cluster: Lab) -> None:
     lab_cluster.nbctl("set", "NB_Global", ".", "options:default_acl_drop=true")
     lab_cluster.sync()
@@ -123,6 +124,7 @@ def test_a_policy_that_is_newer_than_what_was_read(session: Cluster, lab_cluster
     lab_cluster.sync()
 
 
+@pytest.mark.slow
 def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None:
     send(running_lab.cluster, KINDS[0])
     once = line(running_lab, "drops")
@@ -161,6 +163,7 @@ def test_a_user_who_may_run_nothing_in_pods(running_lab: RunningLab, line: Comma
     assert said.out.count("was not read: ") == 3 and "forbidden" in said.out
 
 
+@pytest.mark.slow
 def test_packets_that_pass_the_mtu_check_are_no_drops(session: Cluster, lab_cluster: Lab) -> None:
     port = ("Logical_Router_Port", "ovn-cluster-ovn-external")
     lab_cluster.nbctl("set", *port, "options:gateway_mtu=1400")

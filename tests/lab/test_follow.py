@@ -304,7 +304,7 @@ FAULTS = (
 )  # fmt: skip
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.sample(every=24)
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.made.__name__)
 def test_the_fault_is_located(running_lab: RunningLab, session: Cluster, fault: Fault) -> None:
     with fault.made(running_lab):
@@ -312,6 +312,7 @@ def test_the_fault_is_located(running_lab: RunningLab, session: Cluster, fault: 
     assert fault.said in said
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     "packet", ["default/client default/web-0 tcp 8080", "default/client fd00:10:16::c udp 53"]
 )
@@ -352,6 +353,7 @@ def test_a_switch_that_does_not_respond(
     assert "30 of 30 packets" in said and "ovs-vswitchd on kube-ovn-worker2 does not respond" in said
 
 
+@pytest.mark.slow
 def test_a_node_where_no_command_may_run(session: Cluster, running_lab: RunningLab) -> None:
     pod = session.ovs("kube-ovn-worker2").name
     with running_lab.faults.active("http_status", path=f"{pod}/exec", code=403, message="No exec there"):
@@ -447,6 +449,7 @@ def test_packets_from_outside(session: Cluster, running_lab: RunningLab, known: 
         follow(session, result, probe=True)
 
 
+@pytest.mark.slow
 def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None:
     quiet = line(running_lab, "follow", "--for", "1", "vpc2/tenant-a", "vpc2/tenant-b", "tcp", "80")
     assert quiet.status == 3 and "No packets from vpc2/tenant-a to vpc2/tenant-b" in quiet.out

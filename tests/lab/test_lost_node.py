@@ -60,6 +60,7 @@ def test_a_snapshot_says_that_a_node_is_not_in_it(
     assert done.status == 3 and f"Open vSwitch of {pod.fields['spec.nodeName']}" in done.err + done.out
 
 
+@pytest.mark.slow
 def test_a_pod_on_a_lost_node_is_not_called_connected(running_lab: RunningLab, line: CommandLine) -> None:
     """The kubelet of a dead node reports neither its own state nor that of its pods."""
 

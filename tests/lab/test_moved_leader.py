@@ -27,7 +27,7 @@ from tests.integration.source_lab import opened
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 LINE = "default/client default/server icmp"
 WORDS = {
     "nb": ("ovn-nbctl", ["nbctl", "--bare", "--columns=name", "list", "Logical_Router"], "ovn-cluster"),

@@ -31,7 +31,7 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE, NODES
 
 __all__ = ["own_files"]
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 SURVIVOR = 1
 SCHEMA = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
 
@@ -203,7 +203,6 @@ def test_lost_nodes_are_not_waited_for(left: RunningLab) -> None:
         left.faults.remove(hung)
 
 
-@pytest.mark.slow
 async def test_the_status_screen(left: RunningLab) -> None:
     messages: list[Any] = []
     with opened(left) as source:
@@ -219,7 +218,6 @@ async def test_the_status_screen(left: RunningLab) -> None:
             assert "└" in consequence
 
 
-@pytest.mark.slow
 def test_a_leader_whose_pod_is_not_ready_is_still_the_leader(changed_lab: RunningLab) -> None:
     """northd has ended beside it, so Kube-OVN calls the pod not ready; the database is led all the same."""
     lab = changed_lab

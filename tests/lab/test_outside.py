@@ -67,6 +67,7 @@ def traced(session: Cluster, packet: str) -> TraceResult:
     return trace_request(session, parse_line(packet))
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("packet", "port"),
     [
@@ -210,6 +211,7 @@ def _commands(own: str) -> str:
     )
 
 
+@pytest.mark.slow
 def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     assert lab_cluster.ping("vpc2/tenant-a", OUTSIDE)
     result = traced(session, f"vpc2/tenant-a {OUTSIDE} icmp")
@@ -218,6 +220,7 @@ def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster,
     )
 
 
+@pytest.mark.slow
 def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     enter = ("ip", "netns", "exec", gateway, *NAT.split())
     run(*enter, "-D", *SNAT.split())
@@ -295,6 +298,7 @@ def repairs_of(session: Cluster, packet: str) -> list[Repair]:
     return find_repairs(session, OvnCopy(session), parse_line(packet)).repairs
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("described")
 def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     enter = ("ip", "netns", "exec", gateway, *NAT.split())
@@ -317,6 +321,7 @@ def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Cluster, gat
     assert senders[0] == {"vpc2/tenant-a"} and "vpc2/tenant-b" in senders[1]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("described", "servers")
 def test_a_missing_dnat_rule_is_repaired(lab_cluster: Lab, session: Cluster, gateway: str) -> None:
     (repair,) = repairs_of(session, f"{OUTSIDE} {EIP} tcp 8025")
@@ -401,7 +406,7 @@ def writing(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyP
     opened.close()
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("place", "change", "why"),
     [

@@ -22,6 +22,7 @@ def every_pod_listed(lab: ApiOnlyLab) -> int:
     return sum(a.verb == "list" and a.path.endswith("/pods") and "Selector" not in a.query for a in lab.audit)
 
 
+@pytest.mark.slow
 async def test_pods_come_change_and_go_without_asking_again(own_api: ApiOnlyLab) -> None:
     async with pods_screen(own_api) as (driven, source, screen):
         lists = every_pod_listed(own_api)

@@ -12,7 +12,7 @@ from tests.lab.command_line import CommandLine
 from tests.support.lab.running import RunningLab
 from tests.support.redaction import PLANTED, all_text, leaks, verdicts
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def plant_words(lab: RunningLab, word: str) -> None:

@@ -73,6 +73,7 @@ def test_status_asks_both_clusters(contexts: Path, capsys: pytest.CaptureFixture
     assert "ovn-central" in [one["name"] for one in health["components"]] and len(health["endpoints"]) == 3
 
 
+@pytest.mark.slow
 def test_the_configuration_names_the_other_cluster(
     contexts: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -33,7 +33,7 @@ from tests.support.lab.round_trips import PATIENT
 from tests.support.lab.running import RunningLab
 from tests.support.replicas import Program, control, program
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 MOMENT = 0.001  # a maximum age that has passed at each poll
 
 
@@ -238,7 +238,6 @@ def test_a_stopped_follower_is_not_used(lab: RunningLab, fault: str) -> None:
             lab.wait_for_raft()
 
 
-@pytest.mark.slow
 def test_without_quorum_the_copy_is_in_doubt(lab: RunningLab) -> None:
     cluster = lab.cluster
     with program(lab) as run:
@@ -255,7 +254,6 @@ def test_without_quorum_the_copy_is_in_doubt(lab: RunningLab) -> None:
         assert not run.replica("nb", max_age=0.0).value.doubt
 
 
-@pytest.mark.slow
 def test_a_conversion_of_the_schema(lab: RunningLab) -> None:
     place = lab.cluster.central_place(lab.cluster.leader("nb"))
     socket = "unix:/var/run/ovn/ovnnb_db.sock"
@@ -281,7 +279,6 @@ def test_a_damaged_cache_is_replaced(lab: RunningLab) -> None:
     assert b"ovn-damaged" not in path.read_bytes()
 
 
-@pytest.mark.slow
 def test_the_cache_of_another_cluster_at_the_same_address(lab: RunningLab, running_lab: RunningLab) -> None:
     with program(running_lab) as old, program(lab) as rebuilt:
         replica = old.replica("nb").value
@@ -315,7 +312,6 @@ def test_no_cache_and_strict_mode_write_no_file(
     assert not (cache_home / "ko-tui" / "databases").exists()
 
 
-@pytest.mark.slow
 def test_programs_at_the_same_time(lab: RunningLab, cache_home: Path) -> None:
     command = [sys.executable, "-m", "ko_tui", "--kubeconfig", str(lab.kubeconfig), "--context", "admin"]
     command += ["trace", "default/client", "default/server", "icmp", "--engine", "local"]

@@ -52,7 +52,7 @@ def sessions(
     live.close()
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize("line", REQUESTS)
 def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Cluster, Cluster], line: str) -> None:
     request = parse_line(line)

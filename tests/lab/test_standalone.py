@@ -16,7 +16,7 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NAMESPACE, NODES
 from tests.support.replicas import control, program
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")
@@ -80,7 +80,6 @@ def test_nobody_is_kicked(single: RunningLab, line: CommandLine) -> None:
     assert done.status == 2 and "is a standalone database here" in done.err
 
 
-@pytest.mark.slow
 def test_health_and_diagnosis(single: RunningLab, line: CommandLine) -> None:
     said = json.loads(line(single, "status", "--json").out)
     assert not [f for f in said["findings"] if f["key"].startswith("raft.")], said["findings"]

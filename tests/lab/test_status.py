@@ -141,6 +141,7 @@ def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture
         assert main(base) == 3
 
 
+@pytest.mark.slow
 def test_who_may_not_exec_learns_nothing_bad(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -157,7 +158,7 @@ def test_who_may_not_exec_learns_nothing_bad(
 DIALS = "error dialing backend: dial tcp 172.18.0.2:10250: connect: connection refused"
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("asked", "status"),
     [("8hq4z", 1), ("2kx7p", 1), ("nobody", 3)],
@@ -180,6 +181,7 @@ def test_pods_that_cannot_be_asked_are_not_called_dead(
     assert "restore" not in finding.next_step and health.exit_code == status
 
 
+@pytest.mark.slow
 def test_a_proxy_that_cuts_every_stream_is_no_dead_database(running_lab: RunningLab) -> None:
     with running_lab.faults.active("cut_stream"):
         session = opened(running_lab)
@@ -233,6 +235,7 @@ def test_a_stuck_member(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_no_quorum(broken: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
     """Of both databases, as when two nodes are lost: one cause, told once."""
     victims = [(index, database) for index in (0, 1) for database in ("nb", "sb")]
@@ -477,6 +480,7 @@ def test_a_vm_that_is_left_on_two_nodes(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_a_label_on_a_dead_pod(broken: RunningLab) -> None:
     broken.labels.on_dead_pod("nb")
     health_when(broken, lambda h: "label.dead_pod" in keys(h))
@@ -512,6 +516,7 @@ def test_a_lease_from_the_start_of_a_slow_question_is_read_again(own_api: ApiOnl
         assert not controller_leases(Model(cluster))[0].behind
 
 
+@pytest.mark.slow
 def test_a_blind_controller(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "ko_tui.backend.network.control_plane.controller.RENEWAL_SECONDS", 1.0
@@ -575,6 +580,7 @@ def test_a_chassis_without_a_node(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_what_was_counted_is_kept(running_lab: RunningLab) -> None:
     session = opened(running_lab)
     first, second = collect_health(session), collect_health(session)

@@ -83,7 +83,7 @@ def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
         assert session.delayed.round_trips <= 18, session.delayed.timeline()
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
 @pytest.mark.usefixtures("large")
 @pytest.mark.parametrize(
     "line",
@@ -98,6 +98,7 @@ def test_a_trace_lists_neither_all_pods_nor_all_services(running_lab: RunningLab
         assert lists and not {PODS, SERVICES}.intersection(whole)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("large")
 def test_a_large_cluster_gets_the_whole_answer_from_the_copy(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
@@ -111,6 +112,7 @@ def test_a_large_cluster_gets_the_whole_answer_from_the_copy(running_lab: Runnin
         assert session.leader("sb").pod not in session.pods_that_ran("ovn-trace")
 
 
+@pytest.mark.slow
 def test_endpoints_that_cannot_be_traced_make_the_verdict_unknown(running_lab: RunningLab) -> None:
     with (
         running_lab.faults.active("cut_stream", command="gzip", after=10),
@@ -121,6 +123,7 @@ def test_endpoints_that_cannot_be_traced_make_the_verdict_unknown(running_lab: R
     assert report.ok is None and report.trace.diagnosis.deciding.key == "endpoints_not_traced"
 
 
+@pytest.mark.slow
 def test_nodes_beyond_the_limit_make_the_verdict_unknown(
     running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -130,6 +133,7 @@ def test_nodes_beyond_the_limit_make_the_verdict_unknown(
     assert deciding.verdict is Verdict.UNKNOWN and deciding.facts["nodes"]
 
 
+@pytest.mark.slow
 def test_the_result_of_an_older_ovn_trace_is_not_used(
     running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:

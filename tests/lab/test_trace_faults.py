@@ -38,7 +38,7 @@ def trace(session: Cluster) -> Verdict:
     return trace_request(session, parse_line(LINE)).explained.verdict
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize(
     ("kind", "conditions", "error"),
     [
@@ -87,6 +87,7 @@ def test_a_frozen_ovn_trace_is_ended(
     assert caught.value.next_step
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
 def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Cluster, fault: str) -> None:
     real = session.leader("sb").pod.name
@@ -115,6 +116,7 @@ def test_the_label_may_be_left_on_a_dead_pod(running_lab: RunningLab, session: C
     assert trace(session) is Verdict.DELIVERED
 
 
+@pytest.mark.slow
 def test_errors_on_the_command_line_have_no_traceback(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:

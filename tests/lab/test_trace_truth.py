@@ -99,6 +99,7 @@ def test_another_pod_with_the_address_that_was_meant_is_told(session: Cluster) -
     assert not any("did not come" in note for note in well.explained.notes)
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("source", "address", "arrives", "why"),
     [
@@ -121,7 +122,7 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
     assert why in told if why else explained.verdict in (Verdict.DELIVERED, Verdict.REPLIED)
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize(
     "line",
     [
@@ -196,6 +197,7 @@ STATES: dict[str, tuple[list[str], list[str], str, bool]] = {
 }
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("state", STATES)
 def test_the_verdict_is_what_happens_in_a_rare_state(running_lab: RunningLab, state: str) -> None:
     there, back, destination, connects = STATES[state]

@@ -16,7 +16,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 OF_SERVER = (
     "ovs-vsctl",
     "--bare",
@@ -61,7 +61,6 @@ def test_the_api_server_checks_a_file_without_saving_it(running_lab: RunningLab,
     assert tried and running_lab.get("NetworkPolicy", "np1", "prod") == before
 
 
-@pytest.mark.slow
 def test_a_repair_mends_a_real_connection(
     changed_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

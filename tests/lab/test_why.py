@@ -29,7 +29,7 @@ def pod(running_lab: RunningLab) -> Iterator[BrokenPod]:
     made.stop()
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=12)
 @pytest.mark.parametrize("undo", STATES, ids=lambda undo: undo.__name__)
 def test_the_first_missing_step_is_named(
     pod: BrokenPod, line: CommandLine, undo: Callable[[BrokenPod], None]
@@ -68,6 +68,7 @@ def test_pods_shows_the_cause_that_why_has(
     assert row["check"] == state
 
 
+@pytest.mark.slow
 def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> None:
     netns = NETNS / pod.lab.cluster.netns(pod.key)
     run("nsenter", f"--net={netns}", "ip", "route", "del", "default")

@@ -13,7 +13,7 @@ from tests.support.faults.making import Fault, made, sending
 from tests.support.faults.table import CONTROL, FAULTS, WORKER
 from tests.support.lab.running import RunningLab
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.lab, pytest.mark.early, pytest.mark.timeout(900)]
 BY_NAME = {fault.name: fault for fault in FAULTS}
 PORT_DOWN = BY_NAME["interface of the receiver is down"]
 OTHER_MAC = BY_NAME["changed MAC of the client"]

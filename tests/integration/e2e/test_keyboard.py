@@ -48,6 +48,7 @@ users: [{name: none, user: {token: none}}]
 """
 
 
+@pytest.mark.slow
 def test_a_key_after_another_context_waits_for_its_screens(tmp_path: Path) -> None:
     (tmp_path / "kubeconfig").write_text(KUBECONFIG)
     with Pseudoterminal(tmp_path, PROGRAM) as terminal:

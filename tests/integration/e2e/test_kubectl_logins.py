@@ -54,7 +54,7 @@ def observe(command: Sequence[str], case: Case, servers: Servers, folder: Path) 
     return seen | {"saved": path.read_bytes() != original and subprocess.check_output(view, text=True)}
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(every=20)
 @pytest.mark.parametrize("name", CASES)
 def test_ko_tui_logs_in_as_kubectl_does(name: str, tmp_path: Path) -> None:
     with running_servers(tmp_path) as servers:

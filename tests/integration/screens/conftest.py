@@ -148,6 +148,11 @@ class Driven:
         """Wait until nothing is asked any more."""
         await self.until(lambda: not getattr(self.app.screen, "tasks", None), "all questions answered")
 
+    async def opened(self, mode: str) -> None:
+        """Wait until the screen of a mode has loaded."""
+        await self.until(lambda: self.app.current_mode == mode and self.app.screen.is_mounted)
+        await self.settled()
+
     async def press(self, *keys: str) -> None:
         """Press keys one after another; each is obeyed before the next. Pilot's own way sleeps at every key."""
         order = self.app.key_order

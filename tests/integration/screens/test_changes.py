@@ -47,6 +47,7 @@ async def test_changes_with_their_effect(running: Running, size: tuple[int, int]
         await driven.sees("job-1")
 
 
+@pytest.mark.slow
 @drives("trace.since", "history.pane")
 async def test_since_when_a_traced_connection_is_broken(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
@@ -79,6 +80,7 @@ async def test_the_history_of_a_pod_and_of_a_service(running: Running) -> None:
         await driven.sees("2 changes", "endpoints 10.16.0.101:8080 removed")
 
 
+@pytest.mark.slow
 async def test_a_large_log_is_read_after_a_question(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -113,6 +115,7 @@ async def test_status_leads_from_the_last_change_to_all(running: Running) -> Non
         await driven.sees("np1", "ovn-cluster", "CHANGE")
 
 
+@pytest.mark.slow
 async def test_status_reads_the_last_change_again(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")

@@ -178,6 +178,7 @@ async def test_what_was_typed_comes_back_in_the_next_run(running: Running) -> No
                 await driven.settled()
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("line", "words"),
     [
@@ -329,6 +330,7 @@ async def test_tab_goes_through_what_is_offered(running: Running) -> None:
         assert field.value == "vsctl kube-ovn-worker"
 
 
+@pytest.mark.slow
 async def test_what_writes_is_run_once_after_its_target_was_typed(running: Running) -> None:
     source = Telling("made")
     session = Cluster(source, SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write"))  # type: ignore[arg-type]

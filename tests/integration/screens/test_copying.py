@@ -103,6 +103,7 @@ async def test_keys_can_be_changed_and_help_shows_the_new_one(running: Running) 
         await driven.sees("› why ")
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("theme", ["ansi", "ko-day", "ko-night"])
 async def test_themes_are_chosen_by_name(running: Running, theme: str) -> None:
     async with running() as driven:
@@ -137,6 +138,7 @@ async def test_an_empty_form_is_not_saved(running: Running) -> None:
         await driven.sees("No text to save.")
 
 
+@pytest.mark.slow
 async def test_the_demo_offers_its_second_fault_after_other_commands(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("trace default/server prod/api tcp 80")

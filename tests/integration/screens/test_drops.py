@@ -51,6 +51,7 @@ async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
         await driven.sees("Total for this rule: 23 on kube-ovn-control-plane,")
 
 
+@pytest.mark.slow
 @drives(
     "drops.details", "drops.pane", "drops.trace", "drops.object", "drops.logical", "drops.logs", "list.choose"
 )
@@ -73,6 +74,7 @@ async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> N
         await driven.until(lambda: driven.app.screen.field("source").value.startswith("default/multi"))
 
 
+@pytest.mark.slow
 async def test_a_trace_from_a_drop_has_nothing_of_the_trace_before(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")

@@ -47,6 +47,7 @@ async def test_every_place_is_reached_by_digit_function_key_and_name(running: Ru
                 await driven.until(lambda mode=place.mode: driven.app.current_mode == mode, name)
 
 
+@pytest.mark.slow
 async def test_crumbs_say_where_one_is(running: Running) -> None:
     async with running((120, 40), open_session=open_model) as driven:
         await driven.press("4")
@@ -65,6 +66,7 @@ async def test_crumbs_say_where_one_is(running: Running) -> None:
 # -- the command line ---------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @drives("app.command")
 async def test_the_command_line_completes_names_arguments_and_remembers(running: Running) -> None:
     async with running(open_session=open_model) as driven:
@@ -275,6 +277,7 @@ async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None
 # -- themes, contexts, the mouse, leaving -------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @drives("app.theme", "app.context", "app.mouse", "app.quit")
 async def test_commands_without_a_key_are_given_by_name(running: Running) -> None:
     async with running(open_session=open_model) as driven:
@@ -334,6 +337,7 @@ async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
 # -- moving in any list -------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @drives("list.down", "list.up", "list.page-down", "list.page-up", "list.half-down", "list.half-up", "list.top",
         "list.bottom", "list.left", "list.right")  # fmt: skip
 async def test_lists_move_by_arrows_pages_and_as_in_vim(running: Running) -> None:
@@ -402,6 +406,7 @@ async def test_text_of_several_lines_is_explained_where_it_is_pasted(
         await driven.sees("Log lines: 1", "This node has no tunnel address")
 
 
+@pytest.mark.slow
 @drives("explanation.object", "explanation.trace")
 async def test_an_explanation_leads_to_its_objects_and_its_packet(running: Running) -> None:
     ends = (

@@ -23,6 +23,7 @@ from tests.support.saved import open_model
 PLUGINS = yaml.safe_load((ROOT / "deploy/k9s-plugins.yaml").read_text())["plugins"]
 
 
+@pytest.mark.slow
 async def test_tab_completes_file_names(
     running: Running, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -48,6 +49,7 @@ async def test_tab_completes_file_names(
         assert driven.app.screen.focused_field == "endpoint"
 
 
+@pytest.mark.slow
 async def test_s_saves_the_repair_at_the_cursor(
     running: Running, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

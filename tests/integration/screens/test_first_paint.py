@@ -116,6 +116,7 @@ class EarlyKeys(KoTuiApp):
             self.post_message(message)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("early", ["/client", ":pods client", "jj/cl\x7f\x7fclient"])
 async def test_keys_pressed_before_the_first_paint_are_not_lost(early: str) -> None:
     app = EarlyKeys(open_recorded)

@@ -15,6 +15,7 @@ from tests.integration.screens.recorded import open_recorded
 from tests.support.saved import open_model
 
 
+@pytest.mark.slow
 async def test_from_a_datapath_to_a_flow_explained(running: Running) -> None:
     async with running((160, 48), open_session=lambda: open_recorded(kind="snapshot")) as driven:
         assert "snapshot" in driven.text()
@@ -30,6 +31,7 @@ async def test_from_a_datapath_to_a_flow_explained(running: Running) -> None:
         await driven.sees("ls_in_acl_eval", "324 flows")
 
 
+@pytest.mark.slow
 async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
         driven.app.screen.run_line("lflow ovn-default ls_out_acl")
@@ -94,6 +96,7 @@ def test_flow_words(words: str, tables: list[int]) -> None:
     assert [r.flow.table for r in matches] == tables
 
 
+@pytest.mark.slow
 @drives("flows.trace")
 async def test_a_rule_shows_its_connections_and_traces_one(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:

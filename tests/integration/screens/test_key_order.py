@@ -38,7 +38,7 @@ async def builder(driven: Driven) -> BuilderScreen:
     return screen
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize(
     ("typed", "left"),
     [
@@ -73,6 +73,7 @@ async def test_a_whole_form_in_one_piece(running: Running) -> None:
         )
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("enter", ["\r", "\n"])  # a newline before the terminal is raw
 async def test_a_command_and_the_keys_after_it(running: Running, enter: str) -> None:
     """The line is obeyed, and what was typed after it goes to the place it led to."""
@@ -93,6 +94,7 @@ async def test_modes_in_one_piece(running: Running) -> None:
         )
 
 
+@pytest.mark.slow
 async def test_what_is_typed_while_a_trace_runs_is_not_for_its_form(running: Running) -> None:
     async with running() as driven:
         await driven.settled()
@@ -104,7 +106,7 @@ async def test_what_is_typed_while_a_trace_runs_is_not_for_its_form(running: Run
         assert driven.app.focused is not None, "and the cursor is back where it was"
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize(
     ("typed", "mode"),
     [("\x1b2", "pods"), ("\x1b\x1b4", "pipeline"), ("\x1b:status\r", "status"), ("\x1b1", "status")],

@@ -13,6 +13,7 @@ from tests.integration.screens.driving import drives
 from tests.support.saved import open_model
 
 
+@pytest.mark.slow
 @drives(
     "go.map", "map.fold", "map.fold-all", "map.filter", "map.object", "map.trace", "map.pods", "list.choose"
 )

@@ -81,6 +81,7 @@ async def test_a_filter_that_is_not_understood_says_so_while_it_is_typed(running
         )
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("line", "offered"),
     [
@@ -99,6 +100,7 @@ async def test_names_are_completed_before_their_place_was_seen(
         await driven.sees(offered)
 
 
+@pytest.mark.slow
 async def test_how_much_is_found_is_said_while_one_types(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
@@ -111,6 +113,7 @@ async def test_how_much_is_found_is_said_while_one_types(running: Running) -> No
         await driven.until(lambda: "2 lines match" in driven.text().splitlines()[-1])
 
 
+@pytest.mark.slow
 async def test_a_saved_cluster_is_as_old_as_its_file(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -133,6 +136,7 @@ def test_ages(seconds: float, words: str) -> None:
     assert age_text(1000.0, 1000.0 + seconds) == words
 
 
+@pytest.mark.slow
 async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:
     async with running((100, 30), open_session=open_model) as driven:
         for line, typed, words in (
@@ -150,6 +154,7 @@ async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:
             await driven.until(lambda: " of " not in driven.text().splitlines()[1], "no filter any more")
 
 
+@pytest.mark.slow
 async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")

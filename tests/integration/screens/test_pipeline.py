@@ -125,6 +125,7 @@ async def test_stages_are_completed(running: Running) -> None:
         assert "lr_in_policy" not in shown, "a switch that was opened has its own stages"
 
 
+@pytest.mark.slow
 @drives("flows.pane", "flows.filter", "list.down")
 async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_acl", screen=FlowsScreen) as driven:
@@ -152,6 +153,7 @@ async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
         await driven.sees("Select a flow first")
 
 
+@pytest.mark.slow
 @drives("flows.filter")
 async def test_flows_are_found_by_field_and_by_priority(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_acl", screen=FlowsScreen) as driven:
@@ -164,6 +166,7 @@ async def test_flows_are_found_by_field_and_by_priority(running: Running) -> Non
             assert (0 not in found and len(found) > 3) if priorities is None else found == priorities, typed
 
 
+@pytest.mark.slow
 @drives("flows.filter")
 async def test_flows_are_found_by_their_object(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_out_acl", FlowsScreen) as driven:
@@ -176,6 +179,7 @@ async def test_flows_are_found_by_their_object(running: Running) -> None:
         assert found and all(driven.app.screen.loaded.rules.owners.of(f).owner.name == "np1" for f in found)
 
 
+@pytest.mark.slow
 async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
         await driven.sees("svc/kube-system/kube-dns")
@@ -195,6 +199,7 @@ async def test_registers_mean_what_they_do_in_the_release_that_made_the_flows(ru
         await driven.sees("reg4=10.16.0.12 remembered backend")
 
 
+@pytest.mark.slow
 @drives("flows.object")
 async def test_the_object_behind_a_flow_is_found(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_acl", FlowsScreen) as driven:
@@ -224,6 +229,7 @@ async def test_the_openflow_of_a_flow_is_asked_of_a_node(running: Running) -> No
         await driven.until(lambda: driven.app.current_mode == "openflow")
 
 
+@pytest.mark.slow
 @drives("app.exact", "app.raw", "app.save", "app.refresh", "app.copy")
 async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp_path: Any) -> None:
     async with pipeline(running, (120, 40), "lflow ovn-cluster", FlowsScreen) as driven:
@@ -261,6 +267,7 @@ async def test_tables_are_sorted_by_any_column(running: Running) -> None:
         assert counts == sorted(counts, reverse=True), "by number, not by text"
 
 
+@pytest.mark.slow
 @drives("go.pipeline")
 async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
@@ -278,6 +285,7 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
         await driven.sees("Table 'lr_in_pol' not found.", "lr_in_policy")
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("size", [(60, 15), (80, 24)])
 async def test_a_prompt_shows_its_whole_sign_and_its_own_keys(
     running: Running, size: tuple[int, int]
@@ -298,6 +306,7 @@ async def opened(driven: Driven, *keys: str) -> FlowsScreen:
     return driven.app.screen
 
 
+@pytest.mark.slow
 @drives("flows.setter", "flows.reader", "flows.register")
 async def test_from_a_trace_along_the_cross_references_and_back(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
@@ -316,6 +325,7 @@ async def test_from_a_trace_along_the_cross_references_and_back(running: Running
         assert driven.app.screen is trace
 
 
+@pytest.mark.slow
 @drives("flows.unfold")
 async def test_a_group_unfolds_and_every_row_can_be_reached(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_arp_rsp", screen=FlowsScreen) as driven:

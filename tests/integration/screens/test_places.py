@@ -25,7 +25,7 @@ async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> Non
         assert [m for m in driven.heard(TaskResult) if m.topic == "inventory"]
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize("place", SCREEN_MODES, ids=lambda p: p.mode)
 async def test_every_place_opens_by_its_key_and_names_itself(running: Running, place) -> None:
     async with running() as driven:
@@ -135,6 +135,7 @@ def test_colon_names(typed: str, wanted: str | None) -> None:
     assert (found.id if found else None) == wanted
 
 
+@pytest.mark.slow
 async def test_another_context_starts_every_place_anew() -> None:
     from ko_tui.app import KoTuiApp
     from tests.integration.screens.conftest import Driven

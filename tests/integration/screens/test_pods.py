@@ -124,6 +124,7 @@ async def test_a_narrow_list_has_whole_states_and_counts_items(
 # -- every command ---------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @drives("pods.trace-from", "pods.trace-to", "pods.capture")
 async def test_a_pod_is_traced_from_and_to_and_captured(running: Running) -> None:
     async with running((120, 40)) as driven:
@@ -195,6 +196,7 @@ async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(ru
             assert "plane" in endpoint.node and endpoint.namespace == "batch"
 
 
+@pytest.mark.slow
 @drives("pods.why-not", "pods.who")
 async def test_a_pod_without_network_tells_the_missing_step(running: Running) -> None:
     async with running(open_session=open_model) as driven:
@@ -267,6 +269,7 @@ async def test_columns_and_order_by_name(running: Running) -> None:
         await driven.sees("Unknown column: COLOUR")
 
 
+@pytest.mark.slow
 @drives("pods.problems")
 async def test_problems_come_first_with_their_reason(running: Running) -> None:
     async with running((80, 24), open_session=open_demo, timing=ALL_POD_STATES) as driven:
@@ -489,6 +492,7 @@ def test_selectors(selector: Any, fits: bool) -> None:
     assert selector_matches(selector, {"app": "web"}) is fits
 
 
+@pytest.mark.slow
 @drives("app.namespace", "go.pods")
 async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running: Running) -> None:
     aliases = {"clients": "pods -l role=client"}

@@ -109,6 +109,7 @@ async def test_a_palette_that_opens_behind_another_mode(running: Running, buildi
         await driven.until(lambda: len(driven.app.screen_stack) == 1)
 
 
+@pytest.mark.slow
 async def test_random_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     for seed in (8, 10, 12):

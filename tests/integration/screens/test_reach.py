@@ -31,6 +31,7 @@ async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running
         await driven.sees("OVN allows it to reach default/web-0", "Reply is lost")
 
 
+@pytest.mark.slow
 @drives("go.reach", "pods.who", "reach.object")
 async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> None:
     async with running((120, 40), open_session=open_model) as driven:
@@ -51,6 +52,7 @@ async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> 
         assert "http-alt" not in driven.text()  # which the Service does not have
 
 
+@pytest.mark.slow
 @drives("go.reach", "grid.by", "grid.filter", "cells.left", "cells.right", "list.choose")
 async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     every = reach_query.grid_targets
@@ -79,6 +81,7 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
         await driven.sees("vpc2/tenant-b")
 
 
+@pytest.mark.slow
 @drives("pods.reaches")
 async def test_the_services_that_a_pod_reaches(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
@@ -92,6 +95,7 @@ async def test_the_services_that_a_pod_reaches(running: Running) -> None:
         await driven.sees("has no ready endpoint", "default/client -> svc/default/empty")
 
 
+@pytest.mark.slow
 async def test_without_a_port_all_open_ports_are_listed(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("reach prod/api")

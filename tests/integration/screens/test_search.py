@@ -17,6 +17,7 @@ async def mode(driven: Driven, name: str) -> None:
     await driven.until(lambda: driven.app.current_mode == name, name)
 
 
+@pytest.mark.slow
 @drives(
     "go.netpol",
     "go.sg",
@@ -73,6 +74,7 @@ async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
 
 
+@pytest.mark.slow
 async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.press("o")
@@ -117,6 +119,7 @@ def shown(driven: Driven) -> str:
     return re.sub("  +", "  ", driven.text())
 
 
+@pytest.mark.slow
 async def test_the_palette_finds_objects(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         for text, offered, words in (

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from ko_tui.screens.frame.tasks import TaskResult
 from tests.integration.screens.conftest import Running
 from tests.support.saved import open_model
 
 
+@pytest.mark.slow
 async def test_what_writes_is_left_to_the_shell(running: Running) -> None:
     lines = (
         "nb kick ab12",
@@ -31,6 +34,7 @@ async def test_a_check_shows_its_report(running: Running) -> None:
         await driven.sees("1 skipped")
 
 
+@pytest.mark.slow
 async def test_what_is_behind_a_window_is_drawn_though_the_window_came_first(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
         driven.app.screen.run_line("lflow ovn-default ls_in_lb")

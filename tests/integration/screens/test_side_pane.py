@@ -38,6 +38,7 @@ async def test_vim_keys_scroll_the_details(running: Running) -> None:
         await driven.sees("j k Move")
 
 
+@pytest.mark.sample(every=2)
 @drives("app.raw", "app.exact")
 @pytest.mark.parametrize("kind", ["Pod", "Node", "Service"])
 async def test_the_object_of_a_line_is_shown_as_yaml(running: Running, kind: str) -> None:

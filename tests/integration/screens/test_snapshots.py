@@ -73,6 +73,7 @@ async def deeper(pictures: Pictures) -> None:
     await pictures.take("help", "help", " lines ")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", SIZES, ids=lambda s: f"{s[0]}x{s[1]}")
 async def test_looks(running: Running, snapshot: SnapshotAssertion, size: tuple[int, int]) -> None:
     async with running(size, open_session=open_demo) as driven:

@@ -249,6 +249,7 @@ async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(r
         await driven.until(lambda: "No new result" not in driven.text())
 
 
+@pytest.mark.slow
 @drives("app.raw", "app.exact", "app.save")
 async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
@@ -264,6 +265,7 @@ async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPat
         await driven.sees("Saved to")
 
 
+@pytest.mark.slow
 async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
     looked = Looked()
     async with running((100, 30), open_session=looked.open, dashboard=True) as driven:
@@ -356,6 +358,7 @@ async def test_the_changes_are_read_again_when_a_difference_appears(
         await driven.until(lambda: len(reads) > count)
 
 
+@pytest.mark.slow
 async def test_the_cursor_stays_on_the_worst_problem_until_it_is_moved(running: Running) -> None:
     looked = Looked()
     async with running((80, 24), open_session=looked.open) as driven:

@@ -51,6 +51,7 @@ async def test_the_commonest_trace_takes_less_than_ten_keys(running: Running) ->
         assert [m for m in driven.heard(TaskResult) if m.topic == "trace"]
 
 
+@pytest.mark.slow
 async def test_a_service_that_was_typed_brings_its_port(running: Running) -> None:
     async with running() as driven:
         await driven.press("3")
@@ -63,6 +64,7 @@ async def test_a_service_that_was_typed_brings_its_port(running: Running) -> Non
         assert (screen.field("protocol").value, screen.field("port").value) == ("udp", "53")
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(("pod", "port"), [("web-0", "8080"), ("db-0", "5432")], ids=["served", "allowed"])
 async def test_the_first_trace_to_a_pod_brings_its_port(running: Running, pod: str, port: str) -> None:
     async with running(open_session=open_model) as driven:
@@ -127,6 +129,7 @@ async def in_builder(driven: Driven) -> BuilderScreen:
     return screen
 
 
+@pytest.mark.slow
 async def test_the_verdict_follows_the_form_and_esc_returns_to_the_trace(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await in_builder(driven)
@@ -163,6 +166,7 @@ async def test_a_part_of_a_name_that_fits_one_alone_is_that_one(running: Running
         await driven.sees("ls_in_lb", "coredns")
 
 
+@pytest.mark.slow
 async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running: Running) -> None:
     async with running() as driven:
         screen = await in_builder(driven)
@@ -200,6 +204,7 @@ async def test_the_whole_trace_may_be_typed_into_the_first_field(running: Runnin
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "traced")
 
 
+@pytest.mark.slow
 async def test_a_search_finds_a_folded_stage_and_explains_it(running: Running) -> None:
     async with running((160, 48)) as driven:
         screen = await driven.traced(DNS)
@@ -210,6 +215,7 @@ async def test_a_search_finds_a_folded_stage_and_explains_it(running: Running) -
         await driven.sees("ls_in_pre_hairpin · table", "Packet and registers")
 
 
+@pytest.mark.slow
 async def test_raw_and_exact_commands_are_one_key_away(running: Running) -> None:
     async with running((100, 40)) as driven:
         await driven.traced(DNS)
@@ -241,6 +247,7 @@ async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -
         assert driven.app.screen is screen
 
 
+@pytest.mark.slow
 async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> None:
     async with running() as driven:
         await driven.traced(DNS)
@@ -271,6 +278,7 @@ async def test_what_was_traced_is_offered_again(running: Running) -> None:
         assert "stranger" not in driven.text()
 
 
+@pytest.mark.slow
 async def test_enter_traces_what_the_form_shows(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.traced("default/client svc/kube-system/kube-dns udp 53")
@@ -338,6 +346,7 @@ async def test_what_is_running_is_shown_and_can_be_stopped(running: Running) -> 
         assert not screen.tasks
 
 
+@pytest.mark.slow
 async def test_a_lost_connection_is_a_banner_with_a_countdown(running: Running) -> None:
     session = open_recorded()
     source = session.source.uncached
@@ -361,6 +370,7 @@ async def test_an_error_of_a_trace_is_told_with_its_way_out(running: Running) ->
         assert len(driven.app.screen_stack) == 1, "a line has room for it"
 
 
+@pytest.mark.slow
 async def test_enter_shows_all_of_a_stage_and_esc_returns(running: Running) -> None:
     async with running() as driven:
         screen = await driven.traced(DNS)
@@ -370,7 +380,7 @@ async def test_enter_shows_all_of_a_stage_and_esc_returns(running: Running) -> N
         await driven.until(lambda: driven.app.focused is screen.stages)
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=9)
 @pytest.mark.parametrize(
     ("field", "word", "said"),
     [
@@ -447,6 +457,7 @@ async def test_a_mistake_in_the_command_does_not_show_the_earlier_packet(running
         assert driven.app.screen.previewer.current is None and "Enter traces this packet" not in shown
 
 
+@pytest.mark.slow
 async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     chinese = Settings(lang="zh")
     async with running((100, 40), open_session=open_model, settings=chinese) as driven:
@@ -466,6 +477,7 @@ async def tracing(driven: Driven) -> tuple[BuilderScreen, threading.Event]:
     return driven.app.screen, source.hold
 
 
+@pytest.mark.slow
 async def test_a_result_does_not_come_between_what_is_typed(running: Running) -> None:
     """The rest of the line would be keys there; the result is where it belongs when one comes back."""
     async with running() as driven:
@@ -503,6 +515,7 @@ async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) ->
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
 
 
+@pytest.mark.slow
 async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         first = await driven.traced("default/client default/server icmp")
@@ -514,6 +527,7 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
         assert [m.topic for m in driven.heard(TaskResult)].count("trace") == 1  # it was there already
 
 
+@pytest.mark.slow
 async def test_a_lost_reply_is_told_beside_the_verdict(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.traced("default/dhcp-pod default/web-0 icmp")
@@ -544,6 +558,7 @@ async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Run
         assert screen.result.return_path is not asked.return_path
 
 
+@pytest.mark.slow
 async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) -> None:
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.sees("Fault 1 of 4: default/server cannot connect to prod/api")
@@ -620,6 +635,7 @@ async def test_what_the_ends_decide_stays_on_top(running: Running) -> None:
         assert "default/completed has ended (Succeeded)" in driven.text()
 
 
+@pytest.mark.slow
 async def test_the_command_line_has_the_names_and_defaults_of_the_shell(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await in_builder(driven)  # which then has several matches for "web"

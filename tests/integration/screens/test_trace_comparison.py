@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -40,6 +41,7 @@ async def test_the_other_sender_is_prompted_for(running: Running) -> None:
         assert "A priority 3000" in text and "B priority 3001" in text
 
 
+@pytest.mark.slow
 @drives(
     "trace.compare",
 )

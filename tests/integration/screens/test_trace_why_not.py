@@ -52,6 +52,7 @@ async def test_a_drop_says_whose_it_is_and_what_came_near(running: Running, size
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
 
 
+@pytest.mark.slow
 @drives("why-not.object")
 async def test_o_opens_the_policy_that_dropped_it_and_the_object_of_each_flow(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
@@ -131,6 +132,7 @@ def test_hostile_names_stay_text() -> None:
     assert any("[red]" in plain(line) for line in lines)
 
 
+@pytest.mark.slow
 async def test_a_drop_that_was_traced_here_has_its_reason_on_top(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/client default/server tcp 80 src-ip=10.16.0.99")
@@ -142,6 +144,7 @@ async def test_a_drop_that_was_traced_here_has_its_reason_on_top(running: Runnin
         )
 
 
+@pytest.mark.slow
 async def test_a_drop_by_a_policy_names_the_rule_and_what_fails(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.traced(DROPPED)

@@ -37,6 +37,7 @@ async def test_the_effects_of_a_file_open_as_text(
     assert len(tried) == 1 and "namespace='default'" in tried[0]
 
 
+@pytest.mark.slow
 @drives("trace.fix")
 async def test_a_trace_opens_its_repairs(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     """Without OVN on this machine, as above."""

@@ -252,6 +252,7 @@ def _reported(comparison: NetworkComparison, destinations: Sequence[Endpoint]) -
     return dict(reported)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "size", "changes"),
     [(1, 5, 1), *(pytest.param(seed, 10, 3, marks=pytest.mark.slow) for seed in (2, 3, 4))],

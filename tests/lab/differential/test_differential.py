@@ -12,7 +12,10 @@ SEED = 20260
 PACKETS = 360
 SECONDS = 40  # a slow machine compares fewer packets, not for longer
 
-pytestmark = pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here")
+pytestmark = [
+    pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here"),
+    pytest.mark.slow,
+]
 
 
 def test_random_clusters_give_the_text_of_ovn_trace() -> None:

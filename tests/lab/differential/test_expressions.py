@@ -72,6 +72,7 @@ def _term(random: Random) -> str:
     return f"{field} {random.choice(('==',) * 8 + ('!=', '<', '>='))} {value}"
 
 
+@pytest.mark.slow
 def test_random_microflows_are_read_alike() -> None:
     random = Random(7)
     with ScratchOvn() as ovn:

@@ -93,6 +93,7 @@ def check(snapshot: Path, destinations: Sequence[str], step: int = 1) -> None:
     assert packets[0] < packets[1], "no trace was shared"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "count"),
     [(0, SMALL), *(pytest.param(seed, LARGE, marks=pytest.mark.slow) for seed in range(12))],

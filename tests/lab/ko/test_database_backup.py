@@ -47,6 +47,7 @@ def rows(remote: str, schema: str, *prefix: str) -> dict[str, int]:
     return {t: len(result["rows"]) for t, result in zip(tables, said, strict=True) if result["rows"]}
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_a_server_opens_it(database: str, running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     file = tmp_path / "saved.db"
@@ -141,6 +142,7 @@ def test_no_such_directory(running_lab: RunningLab, line: CommandLine, tmp_path:
     assert done.status == 2 and "No such file or directory" in done.err
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_told_to_stop(
     number: signal.Signals, running_lab: RunningLab, line: CommandLine, tmp_path: Path

@@ -55,6 +55,7 @@ def stuck(changed_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> Iterator[
     )
 
 
+@pytest.mark.slow
 def test_the_first_that_fails_ends_it(changed_lab: RunningLab, line: CommandLine) -> None:
     failing = "kube-ovn-controller"
     before = {name: names(changed_lab, name) for name in NAMES}
@@ -72,6 +73,7 @@ def test_the_first_that_fails_ends_it(changed_lab: RunningLab, line: CommandLine
     assert changed == set(NAMES[:at])
 
 
+@pytest.mark.slow
 def test_one_that_does_not_come_back(changed_lab: RunningLab, stuck: str) -> None:
     options = SessionOptions(kubeconfig=str(changed_lab.kubeconfig), context="admin", mode="allow-write")
     session = open_session(options)
@@ -87,6 +89,7 @@ def test_one_that_does_not_come_back(changed_lab: RunningLab, stuck: str) -> Non
         session.close()
 
 
+@pytest.mark.slow
 def test_a_pod_that_was_down_before_is_not_waited_for(
     changed_lab: RunningLab, stuck: str, monkeypatch: pytest.MonkeyPatch, line: CommandLine
 ) -> None:
@@ -111,6 +114,7 @@ def test_a_pod_that_was_down_before_is_not_waited_for(
     assert done.status == 0 and "2 of 3 available" in done.out, done
 
 
+@pytest.mark.slow
 def test_everything_comes_back(changed_lab: RunningLab, line: CommandLine) -> None:
     before = {name: names(changed_lab, name) for name in NAMES}
     done = line(changed_lab, "reload", "--allow-write", "--yes", "kube-ovn")
@@ -122,6 +126,7 @@ def test_everything_comes_back(changed_lab: RunningLab, line: CommandLine) -> No
     until(lambda: changed_lab.cluster.ping("default/client", "10.16.0.12", 1), "pings to arrive again")
 
 
+@pytest.mark.slow
 def test_nothing_without_its_name(changed_lab: RunningLab, line: CommandLine) -> None:
     before = {name: names(changed_lab, name) for name in NAMES}
     for words in (("--allow-write",), ("--allow-write", "--yes", "admin")):

@@ -107,6 +107,7 @@ def test_pods_of_several_nodes_by_time(running_lab: RunningLab, line: CommandLin
     assert at == ["default/client:", "default/web-0:", "default/web-0:", "default/client:"] * 3, out
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("endpoint", "filter_", "source", "target"),
     [
@@ -129,6 +130,7 @@ def test_endpoints_of_all_kinds(
     assert process.returncode == 0, err
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGHUP, signal.SIGTERM, signal.SIGKILL])
 def test_nothing_goes_on_in_the_cluster(
     number: signal.Signals, running_lab: RunningLab, line: CommandLine

@@ -63,6 +63,7 @@ def test_a_policy_gets_the_peer(fix: Fix) -> None:
     assert [line for line in second.splitlines() if line.startswith("+")] == ["+    role: client"]
 
 
+@pytest.mark.slow
 def test_a_repair_is_a_file_to_apply(fix: Fix) -> None:
     packet = ("default/server", "prod/api-6b9f7", "tcp", "80")
     written = yaml.safe_load(fix(*packet, "--manifest", "1"))
@@ -81,7 +82,7 @@ ROUTE_BACK = "{priority: 31500, match: 'ip4.dst == 10.16.0.10', action: drop}"
 ROUTE = "{priority: 31500, match: 'ip4.dst == 10.17.0.0/16', action: drop}"
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize(
     ("fault", "packet", "changes"),
     [
@@ -203,7 +204,7 @@ TO_EIP, OUT = "198.51.100.7 203.0.113.10 tcp 8080", "default/dhcp-pod 198.51.100
 TO_WEB = "default/server svc/default/web tcp 80"
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=9)
 @pytest.mark.parametrize(
     ("fault", "packet", "added"),
     [

@@ -16,6 +16,7 @@ needs_ovn = pytest.mark.skipif(
 )
 
 
+@pytest.mark.sample(every=2)
 @needs_ovn
 @pytest.mark.parametrize(
     ("text", "note"),
@@ -64,6 +65,7 @@ def test_an_old_northd_does_not_know_pass(
     assert "ovn-northd 23.03.1, which does not support the action Pass" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @needs_ovn
 def test_an_egress_policy_applies_beside_a_security_group(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -41,6 +41,7 @@ def what_if(snapshot: Path, capsys: pytest.CaptureFixture[str]) -> tuple[int, An
     return status, json.loads(capsys.readouterr().out)
 
 
+@pytest.mark.slow
 def test_source_routes_are_ranked_as_in_the_cluster(
     patched: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -74,6 +75,7 @@ def test_a_cluster_with_a_stock_northd_gets_both_answers(capsys: pytest.CaptureF
     assert finding["facts"]["pairs"] == LOSING
 
 
+@pytest.mark.slow
 def test_a_change_for_one_endpoint_of_a_service_is_not_disputed(capsys: pytest.CaptureFixture[str]) -> None:
     manifest = Path(__file__).parents[3] / "docs" / "examples" / "vpc.yaml"
     main(["--demo", "what-if", "--json", str(manifest)])

@@ -104,6 +104,7 @@ def test_a_port_gets_its_own_rule_before_a_shared_one(tmp_path: Path) -> None:
     assert "app=future" in shared.selects[0]
 
 
+@pytest.mark.slow
 def test_a_second_port_of_the_rule_counts(tmp_path: Path) -> None:
     rule = "{from: [{podSelector: {matchLabels: {app: future}}}], ports: [{port: 80}, {port: 443}]}"
     spec = f"{{podSelector: {{matchLabels: {{app: server}}}}, ingress: [{rule}]}}"

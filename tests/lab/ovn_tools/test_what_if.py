@@ -25,6 +25,7 @@ from tests.support.what_if import GROUP, model, told_of
 __all__ = ["model"]
 
 
+@pytest.mark.slow
 @needs_ovn
 def test_commands_are_tried_on_a_copy(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     words = ["lsp-set-enabled", "tenant-a.vpc2", "disabled"]

@@ -45,6 +45,7 @@ def topics(driven: Driven) -> list[str]:
     return [message.topic for message in driven.heard(TaskResult)]
 
 
+@pytest.mark.slow
 @lab
 @drives(
     "trace.openflow",

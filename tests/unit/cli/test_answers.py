@@ -13,6 +13,7 @@ from ko_tui.cli.entry import main
 _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("line", "present", "absent"),
     [

@@ -361,6 +361,7 @@ def test_a_port_that_another_node_has_claimed_is_told() -> None:
     assert "is in VPC" in traced(session, "vpc2/tenant-a default/server tcp 8080").explained.headline
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("address", ["10.16.0.10", "10.16.0.12", "10.16.0.13"])
 def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address: str) -> None:
     """The first has the Service's address at the ACLs, every other that of the endpoint."""

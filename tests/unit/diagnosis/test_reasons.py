@@ -85,6 +85,7 @@ def test_a_trace_why_not_and_the_counters_name_the_same_reason(version: str) -> 
     assert compared > 20
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     "destination",
     [

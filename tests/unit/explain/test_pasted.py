@@ -81,6 +81,7 @@ def told(explained: ExplainedTrace) -> tuple[object, ...]:
     return explained.verdict, explained.trace.outputs, explained.headline, sentences
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES)
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])

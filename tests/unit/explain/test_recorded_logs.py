@@ -19,6 +19,7 @@ def problems(lines: Iterable[str]) -> list[LogMessage]:
     return messages
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.sweep
 def test_every_message_is_known_and_those_of_a_healthy_cluster_are_harmless(release: str) -> None:

@@ -17,6 +17,7 @@ ALSO_SHOWN = {
 }
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("fault", [*FAULTS, *HEALTHY], ids=lambda fault: fault.name)
 @pytest.mark.sweep
 def test_recorded_run(fault: Fault) -> None:

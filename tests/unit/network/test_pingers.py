@@ -48,6 +48,7 @@ def test_failure_concerns_only_its_two_nodes(cluster: ChangedCluster) -> None:
     assert traced(cluster, TO_POD) == before
 
 
+@pytest.mark.slow
 def test_failures_are_below_their_cause_and_blame_one_node(cluster: ChangedCluster) -> None:
     def causes() -> dict[str, tuple[str | None, bool]]:
         status = Status().run(cluster.session)

@@ -57,8 +57,8 @@ def test_example_covers_the_commands_that_show_its_problem(example: Example) -> 
     assert example.pod or not example.problem.brief or example.problem.key.startswith("service.")
 
 
+@pytest.mark.sample(every=24)
 @each_example
-@pytest.mark.sample(every=4)
 @pytest.mark.sweep
 def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
@@ -89,8 +89,8 @@ def examples_of(*packages: str) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("example", chosen, ids=str)
 
 
+@pytest.mark.sample(every=8)
 @examples_of("objects", "subnets", "services", "gateways")
-@pytest.mark.sample(every=4)
 @pytest.mark.sweep
 def test_map_marks_the_objects_that_it_shows(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
@@ -102,8 +102,8 @@ def test_map_marks_the_objects_that_it_shows(cluster: ChangedCluster, example: E
         assert not shown or any(problem.key in keys(entry.problems) for entry in shown)
 
 
+@pytest.mark.sample(every=4)
 @examples_of("services")
-@pytest.mark.sample(every=2)
 @pytest.mark.sweep
 def test_why_names_the_problem_of_a_service_or_its_subnet(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
@@ -129,8 +129,8 @@ def test_pod_depends_on_the_port_of_its_node(cluster: ChangedCluster) -> None:
     assert Why("default/server").run(cluster.session).ok
 
 
+@pytest.mark.sample(every=12)
 @each_example
-@pytest.mark.sample(every=4)
 @pytest.mark.sweep
 def test_failed_read_keeps_the_problem_or_is_unknown(
     cluster: ChangedCluster, example: Example, monkeypatch: pytest.MonkeyPatch
@@ -157,12 +157,12 @@ def test_failed_read_keeps_the_problem_or_is_unknown(
 _WHOLE_NODE = (pytest.mark.slow, pytest.mark.timeout(900))  # why checks a whole node, once for each read
 
 
+@pytest.mark.sample(every=200)
 @pytest.mark.parametrize(
     "example",
     [pytest.param(each, marks=_WHOLE_NODE if each.pod.startswith("node/") else ()) for each in EXAMPLES],
     ids=str,
 )
-@pytest.mark.sample(every=20)
 @pytest.mark.sweep
 def test_failed_read_makes_no_command_pass(cluster: ChangedCluster, example: Example) -> None:
     example.change(cluster)
@@ -172,8 +172,8 @@ def test_failed_read_makes_no_command_pass(cluster: ChangedCluster, example: Exa
         assert not hiding_reads(cluster.session, TraceQuery(tuple(example.connection.split())))
 
 
+@pytest.mark.sample(every=14)
 @each_example
-@pytest.mark.sample(every=2)
 @pytest.mark.sweep
 def test_same_answer_for_one_or_all_and_after_an_update(cluster: ChangedCluster, example: Example) -> None:
     session = cluster.session

@@ -18,6 +18,7 @@ COMMANDS = doc_commands()
 QUICK = doc_commands([ROOT / "README.md", ROOT / "docs/tutorial.md"])
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     "command",
     [pytest.param(command, marks=[] if command in QUICK else [pytest.mark.slow]) for command in COMMANDS],

@@ -42,6 +42,7 @@ def way(trace):
     return [(hop.kind, hop.name) for hop in trace.hops]
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.sweep

@@ -79,6 +79,7 @@ def to_server(sets: ConnectionSets) -> PacketSet:
     return sets.from_ports(CLIENT) & sets.to(SERVER)
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(
     ("path", "family"),
     [

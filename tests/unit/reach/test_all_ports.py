@@ -198,6 +198,7 @@ def test_a_shadowed_acl_names_the_higher_one(model: Cluster) -> None:
     assert [(each.flow.priority, each.owner.owner.name) for each in use.shadows] == [(3000, "np1")]
 
 
+@pytest.mark.slow
 def test_an_earlier_tier_shadows_an_acl() -> None:
     demo = open_session(SessionOptions(demo=True))
     flows = flows_with(demo, "outport == @ovn.sg.kubeovn_deny_all")

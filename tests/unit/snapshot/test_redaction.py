@@ -137,6 +137,7 @@ def redacted_demo(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Any]:
     return file, replacements
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.slow] * (name in COSTLY)) for name in LINES]
 )

@@ -129,6 +129,7 @@ LATER = re.compile(
 """What passes the validation and is of no use: the schema of OVN refuses it, or it is no selector or no address."""
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("tag", ["v1.12.35", "v1.13.15", "v1.14.41", "v1.15.24", "v1.16.2"])
 def test_the_verdicts_of_kube_ovn(model: Cluster, tag: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Nothing is predicted for an object that the API server or Kube-OVN refuses, and the others are taken."""

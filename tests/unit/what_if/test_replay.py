@@ -29,6 +29,7 @@ def outcomes(release: str, file: str) -> dict[str, Outcome]:
     return {recording.case: replay(step_of(recording)) for recording in load_recordings(release, file)}
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize("release", sorted({release for release, _ in FILES}))
 @pytest.mark.sweep
 def test_the_recorded_rows_are_predicted(release: str) -> None:

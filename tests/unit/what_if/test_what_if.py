@@ -68,6 +68,7 @@ def test_a_policy_that_no_longer_drops(model: Cluster) -> None:
     )
 
 
+@pytest.mark.slow
 def test_an_acl_that_only_second_packets_meet_loses_an_endpoint(model: Cluster) -> None:
     keys = [end.key for end in model.inventory().endpoints]
     effects = compared(model, model_with_early_drop("10.16.0.13").database("sb"), keys).effects

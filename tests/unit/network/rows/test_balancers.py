@@ -99,6 +99,7 @@ def test_pod_depends_on_a_service_that_its_switch_lacks(cluster: ChangedCluster)
     assert "drift.service" in {finding.key for finding in findings}
 
 
+@pytest.mark.slow
 @pytest.mark.sweep
 def test_failed_read_does_not_hide_a_detached_balancer(cluster: ChangedCluster) -> None:
     detached(SWITCH, "ovn-default", OWN)(cluster)

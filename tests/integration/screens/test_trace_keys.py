@@ -1,0 +1,161 @@
+"""The keys of the trace builder and of its result."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from ko_tui.config import Settings
+from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.screens.frame.text import TextScreen
+from ko_tui.screens.trace.builder import BuilderScreen
+from tests.integration.screens.conftest import Driven, Running
+from tests.integration.screens.driving import drives
+from tests.support.saved import open_model
+
+DELIVERED = "default/client default/server tcp 80"
+
+
+def answered(driven: Driven, topic: str) -> int:
+    return len({id(m) for m in driven.heard(TaskResult) if m.topic == topic})
+
+
+@pytest.mark.slow
+@drives("builder.more", "builder.swap", "builder.clear", "builder.field", "builder.run", "app.back")
+async def test_the_builder_by_its_keys(running: Running) -> None:
+    async with running(open_session=open_model, settings=Settings(start="trace"), size=(120, 40)) as driven:
+        screen = driven.app.screen
+        assert isinstance(screen, BuilderScreen)
+        more = screen.query_one("#more-fields")
+        await driven.press("alt+a")
+        assert more.display
+        await driven.press("alt+a")
+        assert not more.display
+        screen.field("source").value = "default/client"
+        screen.field("destination").value = "default/server"
+        await driven.choose("Swap From")
+        assert (screen.field("source").value, screen.field("destination").value) == (
+            "default/server",
+            "default/client",
+        )
+        await driven.choose("Clear form")
+        assert screen.field("source").value == "" and screen.field("destination").value == ""
+        await driven.press("escape")
+        assert screen.field("source").input.idle
+        screen.choices.focus()
+        await driven.press("e")
+        assert driven.app.focused is screen.field("source").input
+        screen.query_one("#packet").focus()
+        await driven.press("enter")
+        await driven.sees("From is required")
+        assert driven.app.focused is screen.field("source").input
+
+
+@pytest.mark.slow
+async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
+    """The form keeps the ends of the trace before."""
+    async with running((120, 40), open_session=open_model) as driven:
+        await driven.traced(DELIVERED)
+        await driven.press("3")
+        await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen), "the first screen of Trace")
+        await driven.press("escape", "2", "slash")
+        await driven.type("web-0")
+        await driven.press("enter", "t")
+        builder = driven.app.screen
+        assert isinstance(builder, BuilderScreen)
+        await driven.until(lambda: driven.app.focused is builder.field("destination").input)
+        await driven.type("prod/api")
+        assert builder.field("destination").value == "prod/api"
+        assert builder.field("source").value == "default/web-0"
+        builder.field("port").value = ""
+        for end, port in (("svc/kube-system/kube-dns", "53"), ("default/server", "")):
+            builder.field("destination").value = ""
+            builder.field("destination").input.focus()
+            await driven.type(end)
+            await driven.press("tab")
+            assert builder.field("port").value == port, "a pod does not take over the port of a Service"
+
+
+@drives("stages.setter", "stages.reader", "stages.register", "stages.unfold", "trace.details")
+async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        stages = (await driven.traced("default/server prod/api tcp 80")).stages
+        assert (stages.current.stage.name, stages.register) == ("ls_out_acl", "reg0[9]")
+        await driven.press("less_than_sign")
+        assert (stages.current.stage.name, stages.register) == ("ls_out_acl_hint", "reg0[9]")
+        await driven.press("greater_than_sign", "x", "less_than_sign")
+        assert (stages.current.stage.name, stages.register) == ("ls_in_l2_lkup", "outport")
+        await driven.press("less_than_sign")
+        await driven.sees("No earlier stage of this pipeline sets outport.")
+        await driven.press("z", "d")
+        assert stages.folded_count == 0
+        await driven.until(lambda: "Table  " not in driven.text(), "the rail alone")
+
+
+@drives("stages.left", "stages.right")
+async def test_left_and_right_pick_the_endpoint_of_a_service(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        screen = await driven.traced("default/client svc/web tcp 80")
+        for key, port in (("right", "web-1.default"), ("right", "client.default"), ("left", "web-1.default")):
+            await driven.press(key)
+            await driven.until(lambda port=port: screen.result.explained.trace.outputs == [port], port)
+        assert len(screen.result.explained.endpoints) == 3
+
+
+@pytest.mark.slow
+@drives("trace.filter", "trace.name", "trace.export")
+async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
+    async with running((120, 40), open_session=open_model) as driven:
+        stages = (await driven.traced(DELIVERED)).stages
+        await driven.press("slash")
+        await driven.paste("ls_in_acl")
+        await driven.press("enter")
+        await driven.until(lambda: stages.current is not None and "ls_in_acl" in stages.current.stage.name)
+        await driven.command("name the first")
+        await driven.sees("Saved as 'the first'")
+        await driven.command(f"export {tmp_path}/way.md")
+        await driven.sees("Saved to")
+        assert "server" in (tmp_path / "way.md").read_text()
+        await driven.command(f"export {tmp_path}/way.txt")
+        await driven.sees("way.txt")
+        written = (tmp_path / "way.txt").read_text()
+        assert re.search(r"Traced 20\d\d-.* UTC, cluster model-1.12.kosnap, by local, OVN \d", written)
+        assert "DELIVERED: OVN allows it" not in written and "DROPPED: Dropped" not in written
+        (tmp_path / "closed").write_text("")
+        await driven.command(f"save {tmp_path}/closed/x.txt")
+        await driven.sees("Cannot write (Not a directory)")
+
+
+@pytest.mark.slow
+@drives("trace.reply", "trace.edit", "trace.object", "app.exact", "app.raw")
+async def test_a_result_leads_on(running: Running) -> None:
+    async with running((120, 40), open_session=open_model) as driven:
+        first = await driven.traced(DELIVERED)
+        await driven.press("r")
+        await driven.sees("Traced again: same path.")
+        await driven.command("shell")
+        await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
+        await driven.sees("ovn-trace")
+        await driven.press("escape", "R")
+        await driven.sees("raw", 'ingress(dp="ovn-default"')
+        await driven.press("escape")
+        await driven.until(lambda: driven.app.screen is first)
+        before = answered(driven, "trace")
+        await driven.press("b")
+        await driven.until(lambda: answered(driven, "trace") > before or len(driven.app.screen_stack) > 2)
+        await driven.until(lambda: driven.app.screen is not first)
+        await driven.sees("reply")
+        await driven.press("e")
+        await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
+        builder = driven.app.screen
+        assert builder.field("destination").value
+        await driven.until(lambda: driven.app.focused is builder.field("port").input, "where one types next")
+        await driven.press("escape")
+        await driven.traced(DELIVERED)
+        result = driven.app.screen
+        await driven.press("o")
+        await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
+        await driven.press("escape")
+        await driven.until(lambda: driven.app.screen is result)
