@@ -36,8 +36,9 @@ demo: $(DEMO) $(MO)
 	@$(BIN)/python -m ko_tui --demo $(ARGS); status=$$?; case $$status in 1 | 3) ;; *) exit $$status ;; esac
 
 ## make test: parsers, rules, the simulator, every command and screen on the demo; as any user, without OVN
+## (SWEEPS=1: with make test-sweeps in the same run)
 test: $(STAMP)
-	@$(PYTEST) -n 2 $(call tests,-m "not slow and not sweep" $(QUICK))
+	@$(PYTEST) -n 2 $(call tests,-m "not slow$(if $(SWEEPS),, and not sweep)" $(QUICK))
 
 ## make test-sweeps: every problem in every command, and the replays of all recordings; as any user, without OVN
 test-sweeps: $(STAMP)
@@ -54,7 +55,7 @@ test-lab: $(STAMP)
 	@./tests/install-packages
 	@$(if $(OVN),./tests/with-ovn $(OVN)) $(PYTEST) -n 3 $(call tests,-m "not slow" $(LAB))
 
-## make test-release: the single executable, the lab itself, long runs, tests marked slow, and a second release of OVN; needs root
+## make test-release: the single executable, tests with a lab of their own, tests marked slow, and a second release of OVN; needs root
 test-release: $(STAMP)
 	@./tests/install-packages
 	@$(if $(ARGS),$(PYTEST) -n 3 $(call tests,$(RELEASE)),./tests/run-release build/test-release $(PYTEST))

@@ -24,12 +24,14 @@ _ROLES = {
     **dict.fromkeys(("--since", "--since-time", "--tail", "--sort-by", "--timeout"), "unused"),
     **dict.fromkeys(("--show-labels", "--no-headers", "--dry-run", "--all"), "unused"),
 }
+_EQUIVALENTS = {"--format": "--output", **dict.fromkeys(("--detailed", "--summary", "--minimal"), "--raw")}
 _WITHOUT_VALUE = ("--tcp", "--udp", "--sctp", "--icmp", "--show-labels", "--no-headers", "--dry-run", "--all")
 
 
 def accepted_args(parser: QueryParser, args: Sequence[str]) -> list[str] | None:
     """Return the arguments, rewritten if the command needs that; None if it accepts no form of them."""
-    rewritten = _without_foreign_options(parser, _with_packet_fields(parser, args))
+    renamed = [_EQUIVALENTS.get(arg, arg) for arg in args]
+    rewritten = _without_foreign_options(parser, _with_packet_fields(parser, renamed))
     forms = (list(args), rewritten, _with_joined_kind(rewritten))
     return next((form for form in forms if _accepts(parser, form)), None)
 

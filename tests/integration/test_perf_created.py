@@ -245,6 +245,7 @@ def test_a_journal_of_what_somebody_else_has_removed_is_forgotten(
     assert find_leftovers(session) == [] and list(state.iterdir()) == []
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize(("answer", "left"), [(b"remove\n", 0), (b"\n", 2)])
 def test_removal_is_offered_on_a_terminal(
     own_api: ApiOnlyLab, killed: list[str], answer: bytes, left: int

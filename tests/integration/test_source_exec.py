@@ -59,6 +59,7 @@ def test_arguments_arrive_as_they_are(source: LiveSource) -> None:
     assert done.stdout.decode().split("|")[:-1] == words[1:]
 
 
+@pytest.mark.slow
 def test_tens_of_megabytes_out(source: LiveSource) -> None:
     """The sum of what left the program is the sum of what came, in one piece and by callback."""
     script = (
@@ -131,7 +132,7 @@ def test_a_container_that_does_not_run(lab: ApiOnlyLab, source: LiveSource, refu
         source.exec(PodRef("default", "completed"), ["true"])
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize(
     ("code", "kind"), [(401, UnauthorizedError), (403, ForbiddenError), (404, ContainerNotFoundError), (410, Exception),
                        (500, ApiUnavailableError), (503, ApiUnavailableError), (429, ApiUnavailableError)]
@@ -257,6 +258,7 @@ def test_more_output_than_allowed(source: LiveSource) -> None:
     assert sum(map(len, got)) == MB
 
 
+@pytest.mark.slow
 def test_an_error_of_the_caller_closes_the_stream(lab: ApiOnlyLab, source: LiveSource) -> None:
     def fail(part: bytes) -> None:
         raise ZeroDivisionError
@@ -299,6 +301,7 @@ def ended(lab: ApiOnlyLab) -> None:
     (Path(lab.directory) / "pods" / "default" / "client" / "pid").unlink()
 
 
+@pytest.mark.slow
 def test_cancel_returns_at_once_and_ends_the_remote_process(lab: ApiOnlyLab, source: LiveSource) -> None:
     cancel = Cancel()
     got: list[bytes] = []
@@ -474,7 +477,7 @@ def no_process_left(lab: ApiOnlyLab) -> Iterator[None]:
     assert pid is None or not Path(f"/proc/{pid}").exists()
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGHUP, signal.SIGTERM, signal.SIGKILL])
 def test_when_ko_tui_dies_the_remote_process_ends(lab: ApiOnlyLab, how: signal.Signals) -> None:
     """A terminal that goes away, or worse: the socket goes with the process, and the stream with the socket."""

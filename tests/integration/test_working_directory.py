@@ -45,7 +45,7 @@ def test_a_command(folder: Path, start: tuple[str, ...], prefix: str) -> None:
     assert "web-0" in done.stdout
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("prefix", ["", ":"])
 def test_a_tool_call(folder: Path, prefix: str) -> None:
     environment = {"PYTHONPATH": f"{prefix}{PACKAGE.parent}"}

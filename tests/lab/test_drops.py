@@ -45,7 +45,7 @@ def more_rules(lab_cluster: Lab) -> Iterator[None]:
         yield
 
 
-@pytest.mark.sample(every=15)
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS + REPLACED, ids=lambda kind: kind.name)
 def test_the_rule_and_the_object_are_named(session: Cluster, lab_cluster: Lab, kind: Kind) -> None:
     before = read_drop_counters(session)

@@ -312,7 +312,7 @@ def test_the_fault_is_located(running_lab: RunningLab, session: Cluster, fault: 
     assert fault.said in said
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "packet", ["default/client default/web-0 tcp 8080", "default/client fd00:10:16::c udp 53"]
 )

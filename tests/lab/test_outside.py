@@ -236,6 +236,7 @@ def test_a_missing_rule_is_named(lab_cluster: Lab, session: Cluster, gateway: st
     assert lost == {"vpc2/tenant-a", "vpc2/tenant-b"}
 
 
+@pytest.mark.slow
 def test_a_gateway_without_a_route(session: Cluster, gateway: str) -> None:
     run("ip", "-n", gateway, "route", "del", "default")
     result = traced(session, "vpc2/tenant-a 192.0.2.7 icmp")

@@ -76,6 +76,7 @@ async def test_history_that_is_gone_is_mended_by_a_list(own_api: ApiOnlyLab) -> 
         assert screen.updates.live
 
 
+@pytest.mark.slow
 async def test_a_lost_connection_is_a_banner_and_nothing_goes_blank(own_api: ApiOnlyLab) -> None:
     async with pods_screen(own_api) as (driven, source, screen):
         count = screen.table.count

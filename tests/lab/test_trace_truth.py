@@ -197,7 +197,7 @@ STATES: dict[str, tuple[list[str], list[str], str, bool]] = {
 }
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("state", STATES)
 def test_the_verdict_is_what_happens_in_a_rare_state(running_lab: RunningLab, state: str) -> None:
     there, back, destination, connects = STATES[state]

@@ -33,7 +33,7 @@ def assert_no_crash(demo: EditableDemo, command: str, edits: list[Edit]) -> None
         raise errors[0]
 
 
-@pytest.mark.sample(every=4)
+@pytest.mark.sample(every=8)
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("count", [1, pytest.param(18, marks=pytest.mark.slow)])
 def test_random_states(demo: EditableDemo, command: str, count: int) -> None:

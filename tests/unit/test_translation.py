@@ -44,7 +44,7 @@ def test_help_is_in_the_language_of_the_interface(capsys: pytest.CaptureFixture[
         with pytest.raises(SystemExit):
             main(["--lang", "zh", *words])
         said = capsys.readouterr().out
-        assert "选项" in said
+        assert "命令" in said
         assert not re.search(r"\b(the|and|with|of)\b", said)
 
 

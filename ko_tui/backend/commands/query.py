@@ -61,7 +61,7 @@ from msgspec.structs import replace
 from ko_tui import JSON_SCHEMA
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.question import fresh_facts, question
-from ko_tui.backend.access.progress import cancellable, step
+from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, SourceInfo
 from ko_tui.backend.model.crashes import (
     CRASHED,
@@ -386,8 +386,7 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
             return self.execute_offline(options, cancel or Cancel(), frontend or Frontend())
         if cluster is None:
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
-        facts = fresh_facts() if self.observes_changes else question()
-        with facts, cancellable(cancel), collecting_crashes() as crashes:
+        with fresh_facts() if self.observes_changes else question(), collecting_crashes() as crashes:
             result = self.execute(cluster, cancel or Cancel(), frontend or Frontend())
             if self.judges_network and not self.observes_changes:
                 result = _with_doubts(result, cluster, frontend or Frontend())

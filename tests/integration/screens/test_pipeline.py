@@ -214,6 +214,7 @@ async def test_the_object_behind_a_flow_is_found(running: Running) -> None:
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
 
 
+@pytest.mark.slow
 @drives("flows.openflow")
 async def test_the_openflow_of_a_flow_is_asked_of_a_node(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_lb", screen=FlowsScreen) as driven:
@@ -285,7 +286,7 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
         await driven.sees("Table 'lr_in_pol' not found.", "lr_in_policy")
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(60, 15), (80, 24)])
 async def test_a_prompt_shows_its_whole_sign_and_its_own_keys(
     running: Running, size: tuple[int, int]

@@ -343,6 +343,7 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         await driven.sees("checked 3 min ago")
 
 
+@pytest.mark.slow
 async def test_the_changes_are_read_again_when_a_difference_appears(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:

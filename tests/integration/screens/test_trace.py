@@ -380,7 +380,7 @@ async def test_enter_shows_all_of_a_stage_and_esc_returns(running: Running) -> N
         await driven.until(lambda: driven.app.focused is screen.stages)
 
 
-@pytest.mark.sample(every=9)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("field", "word", "said"),
     [
@@ -625,6 +625,7 @@ async def test_traces_that_were_left_do_not_pile_up_in_memory(running: Running) 
         await driven.until(lambda: kept() <= 2)
 
 
+@pytest.mark.slow
 async def test_what_the_ends_decide_stays_on_top(running: Running) -> None:
     """The flows that came near are compared meanwhile, and tell only where the packet ended."""
     async with running(open_session=open_model) as driven:

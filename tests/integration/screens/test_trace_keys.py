@@ -94,6 +94,7 @@ async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
         await driven.until(lambda: "Table  " not in driven.text(), "the rail alone")
 
 
+@pytest.mark.slow
 @drives("stages.left", "stages.right")
 async def test_left_and_right_pick_the_endpoint_of_a_service(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:

@@ -110,6 +110,7 @@ async def test_a_width_that_changes_folds_it_anew(running: Running) -> None:
         assert " ".join(" ".join(view.texts).split()) == wide
 
 
+@pytest.mark.slow
 @drives("trace.why-not")
 async def test_any_stage_says_which_flows_did_not_decide(running: Running) -> None:
     async with running((120, 40), open_session=open_model) as driven:

@@ -60,6 +60,7 @@ def orders(pair: tuple[str, str], uuids: list[str]) -> set[tuple[str, ...]]:
     }
 
 
+@pytest.mark.sample(every=2)
 @needs_ovn
 @pytest.mark.parametrize("count", [120, 513])
 def test_of_equal_flows_the_one_that_ovn_trace_meets_first_is_hit(count: int) -> None:

@@ -135,7 +135,7 @@ def test_a_repair_that_lasts_begins_a_period_however_soon_it_comes() -> None:
     assert periods == [("Allowed by OVN", "since"), ("Broken", "until"), ("Allowed by OVN", "until")]
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("ahead", [-90.0, 90.0])
 def test_the_cause_is_found_when_the_clocks_of_both_databases_differ(ahead: float) -> None:
     others = [f'acl-add ovn-default to-lport 1400 "udp.dst == {port}" drop' for port in (1, 2, 3)]

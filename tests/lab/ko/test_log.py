@@ -61,6 +61,7 @@ def test_all_of_every_node(running_lab: RunningLab, line: CommandLine, tmp_path:
     assert len(told) * len(NAMES) == len(listed) and all("(3 nodes)" in text for text in told)
 
 
+@pytest.mark.slow
 def test_what_one_node_does_not_give(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     """A stream that is cut, and a program that fails: the other nodes' files are all there."""
     file = tmp_path / "logs.tar.gz"

@@ -154,6 +154,7 @@ def test_a_pod_that_keeps_what_was_run(running_lab: RunningLab, line: CommandLin
         assert fault.hits
 
 
+@pytest.mark.slow
 def test_the_time_is_up_in_the_cluster_too(running_lab: RunningLab, line: CommandLine) -> None:
     """Killed for good, where programs outlive their streams: the command's own limit ends it."""
     words = ("default/client", "icmp", "--seconds", "3")

@@ -82,7 +82,7 @@ ROUTE_BACK = "{priority: 31500, match: 'ip4.dst == 10.16.0.10', action: drop}"
 ROUTE = "{priority: 31500, match: 'ip4.dst == 10.17.0.0/16', action: drop}"
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "packet", "changes"),
     [
@@ -298,6 +298,7 @@ def test_a_repair_with_the_address_of_a_pod_is_named(fix: Fix) -> None:
     assert "It names the address of default/client, which may change" in first
 
 
+@pytest.mark.slow
 def test_a_pod_keeps_what_kubectl_has_applied(tmp_path: Path) -> None:
     """kubectl apply removes what the last file had and the next one lacks."""
     last = {"metadata": {"annotations": {"team": "a"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}

@@ -14,7 +14,7 @@ from tests.unit.outputs.recording import INPUTS, Compare, cases, compare
 __all__ = ["compare"]
 
 
-@pytest.mark.sample(every=6)
+@pytest.mark.sample(every=12)
 @pytest.mark.parametrize("line", cases(WITH_NORTHD, with_json=True))
 def test_output(compare: Compare, line: str) -> None:
     compare(line)

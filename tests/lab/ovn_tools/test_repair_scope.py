@@ -53,6 +53,7 @@ def test_a_sender_without_labels(tmp_path: Path) -> None:
     assert "No side effects" not in str(summary_line(1, repairs[0]))
 
 
+@pytest.mark.slow
 def test_an_answer_holds_only_the_change_of_a_pod(tmp_path: Path) -> None:
     spec = {"containers": [{"name": "c", "env": [{"name": "PASSWORD", "value": "hunter2"}]}]}
     notes = {LAST_APPLIED: json.dumps({"spec": spec})}
@@ -120,6 +121,7 @@ def test_a_label_that_is_unique_today_does_not_name_the_workload(tmp_path: Path)
     assert peers[-1]["podSelector"] == {"matchLabels": {"app": "server"}}
 
 
+@pytest.mark.slow
 def test_the_manifest_of_a_pod_has_only_the_change(tmp_path: Path) -> None:
     repairs, _, _ = fix("", TO_API, tmp_path)
     metadata = {"name": "server", "namespace": "default", "labels": {"role": "client"}}

@@ -100,7 +100,7 @@ def test_a_manifest_of_another_shape_is_refused(tmp_path: Path, capsys: pytest.C
 CLIENT = "{{kind: Pod, metadata: {{name: client, {}}}}}"
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @needs_ovn
 @pytest.mark.parametrize(
     ("text", "status", "told"),

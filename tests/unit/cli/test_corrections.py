@@ -46,6 +46,8 @@ def test_correction(typed: str, suggested: str, capsys: pytest.CaptureFixture[st
     ("typed", "suggested"),
     [
         ("trace a --ttl 1 b --src-ip=10.0.0.1 --ct new", "trace a b --ct new ttl=1 src-ip=10.0.0.1"),
+        ("trace a b --summary", "trace a b --raw"),
+        ("trace a b --format json", "trace a b --output json"),
         ("follow a b --family 6", "follow a b family=6"),
         ("trace a b:53 --protocol udp", "trace a b:53 udp"),
         ("trace --port=53 --to b --udp --from a", "trace a b udp 53"),

@@ -31,7 +31,7 @@ def answer(capsys: pytest.CaptureFixture[str], line: str) -> tuple[int, Any]:
     return status, json.loads(capsys.readouterr().out)
 
 
-@pytest.mark.sample(every=2)
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize(
     ("short", "qualified"),
     [

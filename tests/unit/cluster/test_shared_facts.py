@@ -12,9 +12,8 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.progress import cancellable, current_cancel
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.backend.model.current import using_model
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.session_state import Explanations, session_state, state_since_refresh
@@ -67,10 +66,6 @@ def test_a_problem_that_comes_back_is_explained_again() -> None:
 
 
 def test_a_fact_gets_the_cancel_of_a_caller_without_a_front_end(live: Cluster) -> None:
-    class ReadsFact(Query[Result], frozen=True):
-        judges_network = False
-
-        def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> Result:
-            return Result(ok=object_fact(lambda _: current_cancel())(cluster) is cancel)
-
-    assert ReadsFact().run(live, Cancel()).ok
+    cancel = Cancel()
+    with cancellable(cancel):
+        assert object_fact(lambda _: current_cancel())(live) is cancel

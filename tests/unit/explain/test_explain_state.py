@@ -299,6 +299,7 @@ SIGNS = [
 ]
 
 
+@pytest.mark.slow
 @given(st.sampled_from(SIGNS), st.text(max_size=200))
 def test_any_text_is_accepted(sign: str, text: str) -> None:
     for whole in (text, sign + text, text + "\n" + sign + text):

@@ -110,6 +110,7 @@ def test_lists_and_lines_are_told_apart() -> None:
         assert not holds_records(flow_lists()[f"ovn-sbctl --format=json list {table}"])
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.sampled_from([*flow_lists()[LIST].splitlines(), "", "match : ", "{", '"']) | st.text(), max_size=30

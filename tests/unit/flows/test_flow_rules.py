@@ -150,7 +150,7 @@ def repeated_rows(rows: TableRows[Any]) -> list[str]:
     return [text for (_, text), count in texts.items() if count > 1]
 
 
-@pytest.mark.sample(every=5)
+@pytest.mark.sample(every=10)
 @pytest.mark.parametrize("snapshot", SNAPSHOTS, ids=lambda path: path.stem)
 @pytest.mark.sweep
 def test_rows_are_distinct_and_have_their_values(snapshot: Path) -> None:

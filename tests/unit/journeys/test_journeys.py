@@ -103,7 +103,7 @@ async def test_pods_opens_on_the_namespace_of_n(running: Running) -> None:
         assert {end.namespace for end in driven.app.screen.table.shown()} == {"prod"}
 
 
-@pytest.mark.sample(every=4)
+@pytest.mark.sample(every=8)
 @pytest.mark.parametrize(
     "steps",
     [

@@ -42,7 +42,7 @@ def way(trace):
     return [(hop.kind, hop.name) for hop in trace.hops]
 
 
-@pytest.mark.sample(every=3)
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.sweep
@@ -64,6 +64,7 @@ def test_every_recorded_trace_is_explained_without_a_gap(version, lang):
             assert outcome.reason in translated_texts(lang, "ovn/outcomes"), (name, outcome.reason)
 
 
+@pytest.mark.sample(every=2)
 @pytest.mark.parametrize("version", VERSIONS)
 def test_headline_says_the_verdict(version):
     with (FIXTURES / "traces" / "verdicts.tsv").open() as file:

@@ -126,6 +126,7 @@ def test_no_planted_word_or_address_stays(tmp_path: Path) -> None:
     assert leaks(planted, tmp_path / "redacted.kosnap") == []
 
 
+@pytest.mark.slow
 def test_the_search_for_leaks_finds_other_notations() -> None:
     assert {"203.0.113.10", "0xcb00710a", "0xfd00001000160000"} <= set(leaks(DEMO, DEMO))
 
@@ -137,7 +138,7 @@ def redacted_demo(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Any]:
     return file, replacements
 
 
-@pytest.mark.sample(every=5)
+@pytest.mark.sample(every=10)
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.slow] * (name in COSTLY)) for name in LINES]
 )

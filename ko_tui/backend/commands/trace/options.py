@@ -87,6 +87,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     ] = ""
 
     cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace", "--at")
+    external_tool: ClassVar[str] = "ovn-trace"
 
     @property
     def is_offline(self) -> bool:

@@ -17,6 +17,7 @@ from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.registry import KINDS, LISTED_KINDS, kinds_of
 from ko_tui.backend.access.kinds.services import ServiceCIDR, rule_of_service
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.progress import cancellable
 from ko_tui.backend.access.source import NODES, Cancel, NotFoundError, NotInSnapshotError, UnknownNameError
 from ko_tui.backend.commands.query import Frontend, Query, Result, argument
 from ko_tui.backend.commands.trace.workloads import choose_pod
@@ -103,9 +104,10 @@ class Whois(Query[WhoisResult], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhoisResult:
         text = split_destination(self.text)[0]
-        result = _objects_of_kind(cluster, text, cancel) or whois(cluster, text, cancel=cancel)
-        if result.state == "no_match" and (key := _endpoint_key(cluster, text, frontend)):
-            result = whois(cluster, key, cancel=cancel)
+        with cancellable(cancel):
+            result = _objects_of_kind(cluster, text, cancel) or whois(cluster, text, cancel=cancel)
+            if result.state == "no_match" and (key := _endpoint_key(cluster, text, frontend)):
+                result = whois(cluster, key, cancel=cancel)
         for problem in result.problems:
             frontend.note(problem)
         return result

@@ -7,6 +7,7 @@ import shlex
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.progress import cancellable
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -51,7 +52,9 @@ def run_trace(
     if connections is None:
         result = trace_worst_next_hop(result, lambda by_hop: trace_packet(cluster, by_hop, cancel))
     result = trace_deciding_packet(result, trace_later_packet)
-    result, plan_behind_gateway = _plan_behind_gateway(cluster, pass_gateway(cluster, result))
+    with cancellable(cancel):
+        result = pass_gateway(cluster, result)
+    result, plan_behind_gateway = _plan_behind_gateway(cluster, result)
     result = _with_details(cluster, result)
     if plan_behind_gateway is None:
         return result
