@@ -292,3 +292,9 @@ def test_a_401_for_an_exec_alone_is_not_an_expired_login(own_api: ApiOnlyLab) ->
         with pytest.raises(UnauthorizedError):
             source.exec(CLIENT, ["true"])
         source.check_login()
+
+
+async def test_pods_recovers_from_a_failed_login_that_only_a_watch_met(own_api: ApiOnlyLab) -> None:
+    async with pods_screen(own_api) as (driven, _, screen):
+        screen.error_banner.show(UnauthorizedError("The watch was refused."))
+        await driven.until(lambda: screen.error_banner.error is None)

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 INTERVALS = {"ports": 0.5, "findings": 10.0, "connections": 1.0}
 RETRY_SECONDS = 60.0
 LOGIN_RETRY_SECONDS = 5.0
+RELOAD_SECONDS = 30.0  # at least, between two loads after a login: each lists all pods
 OUTDATED_SECONDS = 5.0  # a small cluster is traced again sooner, so its rows do not flicker
 
 
@@ -43,7 +44,7 @@ class StateReader:
         self._states: dict[str, Finding] = {}
         self._visible: Sequence[str] = ()
         self._waiting: dict[str, Timer] = {}  # the parts that a timer will read
-        self._lacks_login = False
+        self._reloaded_at = -inf
         self._age = ""  # of the states; "" while they are current
 
     def read(self, part: str) -> None:
@@ -106,15 +107,22 @@ class StateReader:
     def _failed(self, part: str, error: KoError) -> None:
         from ko_tui.backend.access.source import UnauthorizedError  # not before the first paint
 
-        if isinstance(error, UnauthorizedError):
-            self._lacks_login = True
+        lacks_login = isinstance(error, UnauthorizedError)
+        if lacks_login:
             self._screen.error_banner.show(error)
-        self._read_later(part, LOGIN_RETRY_SECONDS if self._lacks_login else RETRY_SECONDS)
+        self._read_later(part, LOGIN_RETRY_SECONDS if lacks_login else RETRY_SECONDS)
+
+    def _reload_after_login(self) -> None:
+        """Load the screen again if it still shows a failed login, which a watch may have met alone."""
+        from ko_tui.backend.access.source import UnauthorizedError  # as above
+
+        shows_failure = isinstance(self._screen.error_banner.error, UnauthorizedError)
+        if shows_failure and now() - self._reloaded_at > RELOAD_SECONDS:
+            self._reloaded_at = now()
+            self._screen.load(fresh=True)
 
     def _finished(self, part: str) -> None:
-        if self._lacks_login:
-            self._lacks_login = False
-            self._screen.load(fresh=True)
+        self._reload_after_login()
         if part == "ports" and part not in self.parts_read:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:
