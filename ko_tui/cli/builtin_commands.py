@@ -12,6 +12,7 @@ from ko_tui.cli.messages import note
 from ko_tui.cli.parser import screen_parser
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+from ko_tui.queries import QUERIES
 
 BUILTINS = ("help", "options", "version", "completion")
 SHELL_SETUP = {
@@ -32,7 +33,7 @@ def run_builtin(name: str, before: Sequence[str], after: Sequence[str]) -> int:
             print(exit_status_help())
         case "completion":
             print(_completion_script(after))
-        case _ if before and _is_unknown_option(before[-1]):  # the word may be its value
+        case _ if before and after and _is_value(before[-1], name, after[0]):
             raise UsageError(
                 tr("Unknown option: {name}.", name=before[-1]), tr("ko-tui options lists the options.")
             )
@@ -45,8 +46,11 @@ def run_builtin(name: str, before: Sequence[str], after: Sequence[str]) -> int:
     return 0
 
 
-def _is_unknown_option(word: str) -> bool:
-    return word.startswith("--") and "=" not in word and word not in screen_parser().flags
+def _is_value(previous: str, word: str, following: str) -> bool:
+    """Return whether a word stands between an unknown option and a command, and is not a verb such as ``get``."""
+    is_unknown = previous.startswith("--") and "=" not in previous and previous not in screen_parser().flags
+    is_verb = any(word in command.synonyms for command in QUERIES.values())
+    return is_unknown and following in QUERIES and not is_verb
 
 
 def _version_text(args: Sequence[str]) -> str:

@@ -22,10 +22,24 @@ _ROLES = {
     **dict.fromkeys(("--pod", "--for"), "source"),
     "--node": "node",
     **dict.fromkeys(("--since", "--since-time", "--tail", "--sort-by", "--timeout"), "unused"),
-    **dict.fromkeys(("--show-labels", "--no-headers", "--dry-run", "--all"), "unused"),
+    **dict.fromkeys(("--show-labels", "--no-headers", "--dry-run", "--all", "--one-way"), "unused"),
 }
-_EQUIVALENTS = {"--format": "--output", **dict.fromkeys(("--detailed", "--summary", "--minimal"), "--raw")}
-_WITHOUT_VALUE = ("--tcp", "--udp", "--sctp", "--icmp", "--show-labels", "--no-headers", "--dry-run", "--all")
+_EQUIVALENTS = {
+    "--format": "--output",
+    "--objects": "-v",
+    **dict.fromkeys(("--detailed", "--summary", "--minimal"), "--raw"),
+}
+_WITHOUT_VALUE = (
+    "--tcp",
+    "--udp",
+    "--sctp",
+    "--icmp",
+    "--show-labels",
+    "--no-headers",
+    "--dry-run",
+    "--all",
+    "--one-way",
+)
 
 
 def accepted_args(parser: QueryParser, args: Sequence[str]) -> list[str] | None:

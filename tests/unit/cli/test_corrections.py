@@ -48,6 +48,7 @@ def test_correction(typed: str, suggested: str, capsys: pytest.CaptureFixture[st
         ("trace a --ttl 1 b --src-ip=10.0.0.1 --ct new", "trace a b --ct new ttl=1 src-ip=10.0.0.1"),
         ("trace a b --summary", "trace a b --raw"),
         ("trace a b --format json", "trace a b --output json"),
+        ("trace a b --one-way --objects", "trace a b -v"),
         ("follow a b --family 6", "follow a b family=6"),
         ("trace a b:53 --protocol udp", "trace a b:53 udp"),
         ("trace --port=53 --to b --udp --from a", "trace a b udp 53"),
@@ -70,3 +71,6 @@ def test_the_value_of_an_unknown_option_is_not_taken_for_a_command(
 ) -> None:
     assert main(["--zone", "b", "trace", "a", "b"]) == 2
     assert "--zone" in capsys.readouterr().err
+    for args in (["--json", "stauts"], ["--json", "get", "pods"]):
+        assert main(args) == 2
+        assert "Did you mean" in capsys.readouterr().err
