@@ -35,7 +35,7 @@ _START = re.compile(
 )
 # A command ends with its clause, at a pipe, or at a word of the sentence around it.
 _PROSE = (
-    "and|can|counts|creates|does|for|from|includes|lists|may|names|on|"
+    "and|can|counts|creates|does|for|from|includes|lists|may|names|on|or|"
     "prints|reads|rebuilds|removes|shows|to|with|without|also"
 )
 _ARGUMENTS = re.compile(rf"(?:'[^']*'|\$\(.*?\)|(?!(?<! )[.,:;](?:\s|$)|\)|\n| [(|&]| (?:{_PROSE}) ).)*")
