@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+from contextlib import closing
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -11,14 +13,14 @@ from msgspec.structs import replace
 from ko_tui import JSON_SCHEMA
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.access.source import ForbiddenError, Resource
-from ko_tui.backend.commands.whois.owners import read_index
-from ko_tui.backend.commands.whois.query import whois
+from ko_tui.backend.access.source import Cancel, ForbiddenError, Resource
+from ko_tui.backend.commands.whois.owners import build_index, read_index
+from ko_tui.backend.commands.whois.query import Whois, whois
 from ko_tui.cli.entry import main
 from ko_tui.render.lines import plain
 from ko_tui.render.whois import whois_lines
 from tests.support.changed_model import changed_model
-from tests.support.saved import ON_MODEL
+from tests.support.saved import ON_MODEL, open_model
 
 
 def made(name: str, spec: dict[str, Any], namespace: str = "", **status: Any) -> KubeObject:
@@ -144,3 +146,13 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
         "service_cidrs": [],
         "problems": [],
     }
+
+
+def test_the_index_of_all_objects_can_be_cancelled() -> None:
+    cancel = Cancel()
+    with (
+        closing(open_model()) as cluster,
+        patch(f"{build_index.__module__}.build_index", wraps=build_index) as build,
+    ):
+        Whois("client").run(cluster, cancel)
+    assert cancel in build.call_args.args

@@ -20,7 +20,8 @@ from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.source import NODES, PODS, NotFoundError
+from ko_tui.backend.access.source import NODES, NotFoundError
+from ko_tui.backend.model.facts.pod_labels import pod_labels
 from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
 from ko_tui.backend.model.facts.static_routes import why_route_unused
@@ -30,7 +31,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.model.rows import address_set
-from ko_tui.backend.model.shared_facts import object_fact, survey_fact
+from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
     denying_rule,
@@ -413,15 +414,12 @@ def _with_labels(cluster: Cluster, peer: Peer, owner: Endpoint, detail: CauseDet
 def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str, str]:
     if detail is CauseDetail.OBJECT:
         return {}
-    if detail is CauseDetail.PEER or cluster.known_inventory() is None:
-        return _object(cluster, "Pod", pod.namespace, pod.name).labels
     # With the inventory, many peers are traced for the same rule, so one list is cheaper.
-    return _labels_by_uid(cluster).get(pod.uid, {})
-
-
-@survey_fact
-def _labels_by_uid(cluster: Cluster) -> Mapping[str, Mapping[str, str]]:
-    return {item.metadata.uid: item.labels for item in cluster.objects(PODS)}
+    if detail is not CauseDetail.PEER and cluster.known_inventory() is not None:
+        labels = pod_labels(cluster).get((pod.namespace, pod.name))
+        if labels is not None:
+            return labels
+    return _object(cluster, "Pod", pod.namespace, pod.name).labels
 
 
 def _describe_policy_route(stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.objects import KubeObject, Metadata
-from ko_tui.backend.access.source import NETWORK_POLICIES, PODS, NotInSnapshotError
-from ko_tui.backend.model.shared_facts import survey_fact
+from ko_tui.backend.access.source import NETWORK_POLICIES
+from ko_tui.backend.model.facts.pod_labels import PodLabels, pod_labels
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.i18n import N_, join, tr
@@ -37,7 +36,7 @@ class PeerNames:
     def __init__(self, cluster: Cluster, roster: Roster, subject: Endpoint | None = None) -> None:
         self._roster = roster
         self._own_node = subject.node if subject else ""
-        self._metadata: Mapping[tuple[str, str], KubeObject] = read_or({}, _pod_metadata, cluster)
+        self._labels: PodLabels = read_or({}, pod_labels, cluster)
         self._policy_labels: set[str] = read_or(set(), _peer_labels, cluster)
         groups = merge_masks(
             (group, 1 << number)
@@ -61,8 +60,7 @@ class PeerNames:
         yield "namespace", sender.namespace, ""
         yield "workload", workload_key(sender), ""
         yield from ((kind, name, "") for kind, name in (("vpc", sender.vpc), ("node", sender.node)) if name)
-        pod = self._metadata.get((sender.namespace, sender.name))
-        labels = pod.labels if pod else {}
+        labels = self._labels.get((sender.namespace, sender.name), {})
         for key in sorted(labels.keys() - _GENERATED_LABELS):
             label = f"{key}={labels[key]}"
             yield "policy label" if label in self._policy_labels else "label", label, sender.namespace
@@ -105,20 +103,6 @@ def workload_key(pod: Endpoint) -> str:
     """Return ``NAMESPACE/WORKLOAD``; for a VM or a pod without a workload, with its own name."""
     workload = "" if pod.kind == "vm" else pod.workload
     return f"{pod.namespace}/{workload or pod.short_name}"
-
-
-@survey_fact
-def _pod_metadata(cluster: Cluster) -> Mapping[tuple[str, str], KubeObject]:
-    """Return the labels of all pods by namespace and name; none if the source has only OVN's databases."""
-    try:
-        pods = cluster.source.list(PODS).items
-    except NotInSnapshotError:
-        return {}
-    # Without spec and status, because a thousand whole pods take megabytes.
-    return {
-        (pod.namespace, pod.name): KubeObject(Metadata(pod.name, pod.namespace, labels=pod.labels))
-        for pod in pods
-    }
 
 
 def _title(group: _Group) -> str:

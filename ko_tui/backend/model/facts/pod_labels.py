@@ -1,0 +1,24 @@
+"""The labels of all pods, which the inventory does not keep."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import PODS, NotInSnapshotError
+from ko_tui.backend.model.shared_facts import survey_fact
+
+PodLabels = Mapping[tuple[str, str], Mapping[str, str]]
+"""By namespace and name."""
+
+
+@survey_fact
+def pod_labels(cluster: Cluster) -> PodLabels:
+    """Return the labels of all pods; none if the source has only OVN's databases. Raises ClusterError.
+
+    A pod that was just created may be missing.
+    """
+    try:
+        return {(pod.namespace, pod.name): pod.labels for pod in cluster.objects(PODS)}
+    except NotInSnapshotError:
+        return {}
