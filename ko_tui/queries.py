@@ -49,6 +49,7 @@ class CommandEntry(NamedTuple):
     renderer: str = ""
     tools: tuple[ToolSpec, ...] = ()
     synonyms: tuple[str, ...] = ()  # what people type instead; the error suggests this command
+    lists: Mapping[str, str] = {}  # the arguments with which it replaces ``kubectl get KIND``, by kind
     all_namespaces: bool = False  # whether its help lists -A
 
 
@@ -186,6 +187,7 @@ QUERIES: dict[str, CommandEntry] = {
         query="ko_tui.backend.commands.pods.query:Pods",
         renderer="ko_tui.render.pods:render_pods",
         synonyms=("get", "list", "ls", "all"),
+        lists={"Pod": "", "IP": "-o wide", "Node": "^node/", "Namespace": "--by namespace"},
         examples={
             "--problems": N_("List the pods with a network problem, in all namespaces"),
             "-n default -l app=web -o wide": N_("List pods by label, with their MAC address, subnet and VPC"),
@@ -201,6 +203,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("show which pods can connect to a destination"),
         query="ko_tui.backend.commands.reach.query:ReachQuery",
         renderer="ko_tui.render.reach.grid:render_reach",
+        lists={"Endpoints": ""},
         examples={
             "prod/api tcp 80": N_("Show which pods can connect to a pod"),
             "prod/api": N_("Show all open ports of a pod, and for whom"),
@@ -222,6 +225,7 @@ QUERIES: dict[str, CommandEntry] = {
         query="ko_tui.backend.commands.whois.query:Whois",
         renderer="ko_tui.render.whois:render_whois",
         synonyms=("lookup", "find"),
+        lists={"VirtualMachine": "vm", "VirtualMachineInstance": "vm"},
         examples={"203.0.113.10": N_("Find the owner of an address")},
         tools=(ToolSpec("Who has an IP or MAC address? Also finds objects by name. Next: trace."),),
     ),
@@ -261,6 +265,7 @@ QUERIES: dict[str, CommandEntry] = {
         query="ko_tui.backend.commands.map.query:NetworkMap",
         renderer="ko_tui.render.map:render_map",
         synonyms=("topology", "eip", "eips", "fip", "fips", "snat", "dnat", "nat"),
+        lists=dict.fromkeys(("Subnet", "Vpc", "Vlan", "ProviderNetwork"), ""),
         examples={"": N_("Show all VPCs with their subnets and gateways")},
         tools=(ToolSpec("Which VPCs, subnets and gateways exist, and how are they connected? Next: trace."),),
     ),

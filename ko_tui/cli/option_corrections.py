@@ -26,8 +26,10 @@ _ROLES = {
 }
 _EQUIVALENTS = {
     "--format": "--output",
+    "--format=explained": "-v",
+    "--format=ovn-trace": "--raw",
     "--objects": "-v",
-    **dict.fromkeys(("--detailed", "--summary", "--minimal"), "--raw"),
+    **dict.fromkeys(("--detailed", "--summary", "--minimal", "--all"), "--raw"),
 }
 _WITHOUT_VALUE = (
     "--tcp",
@@ -44,7 +46,7 @@ _WITHOUT_VALUE = (
 
 def accepted_args(parser: QueryParser, args: Sequence[str]) -> list[str] | None:
     """Return the arguments, rewritten if the command needs that; None if it accepts no form of them."""
-    renamed = [_EQUIVALENTS.get(arg, arg) for arg in args]
+    renamed = _with_equivalents(parser, args)
     rewritten = _without_foreign_options(parser, _with_packet_fields(parser, renamed))
     forms = (list(args), rewritten, _with_joined_kind(rewritten))
     return next((form for form in forms if _accepts(parser, form)), None)
@@ -56,6 +58,17 @@ def _accepts(parser: QueryParser, args: list[str]) -> bool:
     except KoError:
         return False
     return True
+
+
+def _with_equivalents(parser: QueryParser, args: Sequence[str]) -> list[str]:
+    """Replace each option that the command lacks with its equivalent, if the command has that."""
+    equivalents = {
+        old: new for old, new in _EQUIVALENTS.items() if new in parser.flags and old not in parser.flags
+    }
+    formats, words = _take_options(args, equivalents.keys() & {"--format"})
+    for flag, value in formats.items():
+        words += [f"{flag}={value}"] if f"{flag}={value}" in equivalents else [flag, value]
+    return [equivalents.get(word, word) for word in words]
 
 
 def _with_packet_fields(parser: QueryParser, args: Sequence[str]) -> list[str]:

@@ -15,17 +15,11 @@ from ko_tui.cli.global_options import (
     without_options,
 )
 from ko_tui.cli.option_corrections import accepted_args
+from ko_tui.queries import QUERIES
 
 _LISTS = {
-    "Pod": "pods",
-    "IP": "pods -o wide",
-    "Node": "pods ^node/",
-    "Namespace": "pods --by namespace",
-    "Endpoints": "reach",
-    **dict.fromkeys(("VirtualMachine", "VirtualMachineInstance"), "whois vm"),
-    **dict.fromkeys(WORKLOADS, "pods --by workload"),
-    **dict.fromkeys(("Subnet", "Vpc", "Vlan", "ProviderNetwork"), "map"),
-}
+    kind: f"{name} {args}" for name, command in QUERIES.items() for kind, args in command.lists.items()
+} | dict.fromkeys(WORKLOADS, "pods --by workload")
 """The command that lists each kind. ``whois KIND`` lists the others."""
 _CLUSTER_OPTIONS = [option for option in COMMON_OPTIONS if not option.short]
 

@@ -16,7 +16,7 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
-from ko_tui.screens.tcpdump.screen import CaptureScreen
+from ko_tui.screens.tcpdump.screen import TcpdumpScreen
 from ko_tui.screens.trace.result import TraceScreen
 from tests.integration.screens.conftest import Driven
 from tests.support.captures import remote
@@ -32,7 +32,7 @@ async def capturing(
     monkeypatch: pytest.MonkeyPatch,
     *values: tuple[str, str],
     size: tuple[int, int] = (120, 40),
-) -> AsyncIterator[tuple[Driven, CaptureScreen]]:
+) -> AsyncIterator[tuple[Driven, TcpdumpScreen]]:
     """The program on the lab, its capture under way."""
     monkeypatch.setenv("KO_TUI_STATE", str(directory / "state"))
     monkeypatch.chdir(directory)
@@ -43,7 +43,7 @@ async def capturing(
         driven = Driven(app, pilot, messages)
         await driven.settled()
         screen = app.screen
-        assert isinstance(screen, CaptureScreen)
+        assert isinstance(screen, TcpdumpScreen)
         for name, value in values:
             screen.field(name).value = value
         await driven.press("escape", "r")

@@ -451,6 +451,8 @@ def check_need(need: Need, options: SessionOptions) -> None:
             advice = tr("Start it with --allow-write.")
             if confirms:
                 advice = tr("Start it with --allow-write; it shows the changes and asks for confirmation.")
+            if options.snapshot or options.demo:
+                advice = tr("Run it on a live cluster, with --allow-write.")
             raise PolicyRefusal(
                 tr("{problem}, but ko-tui is read-only.", problem=reason), next_step or advice
             )

@@ -50,7 +50,7 @@ FIELDS_BY_OPTION = {"-c": "count", "--seconds": "seconds", "-w": "file"}
 NOT_LIVE = N_("A capture needs a live cluster, but this is a snapshot.")
 
 
-class CaptureScreen(FormScreen):
+class TcpdumpScreen(FormScreen):
     """The form for a capture, and below it the packets."""
 
     mode = "capture"

@@ -3,10 +3,18 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.screens.frame.tasks import TaskResult
-from tests.integration.screens.conftest import Running
+from tests.integration.screens.conftest import Running, open_recorded
 from tests.support.saved import open_model
+
+
+def open_staging() -> Cluster:
+    cluster = open_recorded()
+    cluster.options = replace(cluster.options, context="staging")
+    return cluster
 
 
 @pytest.mark.slow
@@ -21,15 +29,17 @@ async def test_what_writes_is_left_to_the_shell(running: Running) -> None:
         "snapshot save a",
         "log all",
     )
-    async with running((160, 24), open_session=open_model) as driven:
+    async with running((160, 24), open_session=open_staging) as driven:
         for line in lines:
             await driven.command(line)
-            await driven.sees("only in a shell: ko-tui --snapshot", line)
+            await driven.sees("only in a shell: ko-tui --context staging", line)
         assert not [result for result in driven.heard(TaskResult) if result.topic == "inline"]
 
 
-async def test_a_check_shows_its_report(running: Running) -> None:
+async def test_a_saved_cluster_runs_only_checks(running: Running) -> None:
     async with running(open_session=open_model) as driven:
+        await driven.command("reload")
+        await driven.sees("on a live cluster")
         await driven.command("env-check")
         await driven.sees("1 skipped")
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import pytest
 
+from ko_tui.cli.command_parser import CommandParser
 from ko_tui.cli.entry import main
 
 
@@ -48,6 +51,12 @@ def test_correction(typed: str, suggested: str, capsys: pytest.CaptureFixture[st
         ("trace a --ttl 1 b --src-ip=10.0.0.1 --ct new", "trace a b --ct new ttl=1 src-ip=10.0.0.1"),
         ("trace a b --summary", "trace a b --raw"),
         ("trace a b --format json", "trace a b --output json"),
+        ("trace a b --format=json", "trace a b --output json"),
+        ("trace a --format ovn-trace b", "trace a b --raw"),
+        ("trace a b --format=explained", "trace a b -v"),
+        ("trace a b --all", "trace a b --raw"),
+        ("whois a --all", "whois a"),
+        ("reach db --all --port 80", "reach db --all 80"),
         ("trace a b --one-way --objects", "trace a b -v"),
         ("follow a b --family 6", "follow a b family=6"),
         ("trace a b:53 --protocol udp", "trace a b:53 udp"),
@@ -74,3 +83,23 @@ def test_the_value_of_an_unknown_option_is_not_taken_for_a_command(
     for args in (["--json", "stauts"], ["--json", "get", "pods"]):
         assert main(args) == 2
         assert "Did you mean" in capsys.readouterr().err
+
+
+def test_only_nb_has_the_options_of_restore() -> None:
+    assert "--resume" in CommandParser("nb").flags
+    assert "restore" not in CommandParser("sb").format_help()
+    assert main(["--demo", "nb", "status", "--abort"]) == 2
+
+
+@pytest.mark.parametrize(
+    ("typed", "advice"),
+    [
+        ("trace a b --continue-in other", "each cluster"),
+        ("drops --packets", "acl-sample"),
+        ("--demo reload", "live cluster"),
+    ],
+)
+def test_advice_without_a_line_to_run(typed: str, advice: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with suppress(SystemExit):
+        main(typed.split())
+    assert advice in capsys.readouterr().err

@@ -64,7 +64,7 @@ def run_command(screen: CommandHost, node: DOMNode, command: Command, name: str,
     elif name in INLINE_COMMANDS:
         _show_inline(screen, name, f"{name} {words}")
     elif name in SHELL_COMMANDS:  # log is also short for :logs
-        _show_shell_line(screen, f"ko-tui {name} {words}")
+        _show_shell_line(screen, name, f"{name} {words}")
     else:
         raise UsageError(tr(":{command} takes no arguments: {words}", command=name, words=words))
 
@@ -82,20 +82,23 @@ def run_word(screen: CommandHost, name: str, text: str) -> None:
         screen.ko.command_history.add(text)
         _show_inline(screen, name, text)
     elif name in SHELL_COMMANDS:
-        _show_shell_line(screen, f"ko-tui {text}")
+        _show_shell_line(screen, name, text)
     elif other_view:
         screen.notices.show(tr(":{name} works on this view: {place}", name=name, place=other_view), "bad")
     else:
         screen.notices.show(tr("Unknown command: {name}. Press ? for help.", name=name), "bad")
 
 
-def _show_shell_line(screen: CommandHost, line: str) -> None:
+def _show_shell_line(screen: CommandHost, name: str, text: str) -> None:
     """Show a line for a shell with the options of the open cluster, which may not be the current context."""
-    if screen.session is None:
+    cluster = screen.ko.session_holder.present or screen.session
+    if cluster is not None and cluster.live:
+        command = cluster.options.add_cluster_flags(f"ko-tui {text}")
+        screen.notices.warn(tr("This command runs only in a shell: {command}", command=command))
+    elif name == "snapshot":  # also shows and redacts a file
         screen.notices.warn(tr("This command runs only in a shell."))
-        return
-    command = screen.session.options.add_cluster_flags(line)
-    screen.notices.warn(tr("This command runs only in a shell: {command}", command=command))
+    else:
+        screen.notices.warn(tr("This command runs only in a shell, on a live cluster."))
 
 
 def _show_inline(screen: CommandHost, name: str, text: str) -> None:

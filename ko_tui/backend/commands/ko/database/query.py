@@ -95,7 +95,7 @@ DatabaseResult = MembersResult | BackupResult | RestoreResult
 
 
 class DatabaseQuery(Query[DatabaseResult], frozen=True):
-    """Show the status of all members of an OVN database, remove a member, back up or restore."""
+    """Show the status of all members of an OVN database, remove a member, or back it up."""
 
     action: Annotated[
         Literal["status", "kick", "backup", "dbstatus", "restore"],
@@ -110,12 +110,6 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
             "server ID for kick, a file (or directory) for backup, a file for restore", metavar="argument"
         ),
     ] = ""
-    resume: Annotated[bool, option("resume an interrupted restore", group=_RESTORE)] = False
-    abort: Annotated[bool, option("undo an interrupted restore", group=_RESTORE)] = False
-    status: Annotated[
-        bool, option("show the progress of the last restore; works offline", group=_RESTORE)
-    ] = False
-    seconds: Annotated[float, option("time limit of each step", group=_RESTORE)] = 300.0
     raw: Annotated[bool, option("status: raw output of each server, the leader first", group=OUTPUT)] = False
     force: Annotated[bool, option("backup: replace an existing file", group=OUTPUT)] = False
 
@@ -124,23 +118,23 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
     judges_network: ClassVar = False
 
     def needs(self) -> Iterator[Need]:
-        restores = self.action == "restore" and self.database == "nb" and not self.status
-        if restores or self.action == "kick":
-            yield Write(tr("{word} {action} changes the cluster", word=self.database, action=self.action))
+        if self.action == "kick":
+            yield self._write()
         if self.action in ("backup", "kick"):
             yield Live(f"{self.database} {self.action}")
+
+    def _write(self) -> Write:
+        return Write(tr("{word} {action} changes the cluster", word=self.database, action=self.action))
 
     def validate(self, options: SessionOptions) -> None:
         if self.raw and self.json:
             raise UsageError(tr("--json has its own format."), tr("Omit --raw."))
-        if self.action == "restore":
-            self._validate_restore()
-        elif self.action == "kick" and not self.target:
+        if self.action == "kick" and not self.target:
             raise UsageError(
                 tr("Missing server ID."),
                 tr("ko-tui {word} status lists the servers and their IDs.", word=self.database),
             )
-        elif self.action in ("status", "dbstatus") and self.target:
+        if self.action in ("status", "dbstatus") and self.target:
             raise UsageError(
                 tr(
                     "{action} takes no argument, but {argument!r} was given.",
@@ -149,25 +143,12 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
                 )
             )
 
-    def _validate_restore(self) -> None:
-        if self.database != "nb":
-            raise UsageError(
-                tr(
-                    "Only the northbound database can be restored; for the southbound one ko-tui is read-only."
-                ),
-                tr("ovn-northd rebuilds it from the NB database."),
-            )
-        if sum((self.resume, self.abort, self.status, bool(self.target))) > 1:
-            raise UsageError(tr("Use only one of FILE, --resume, --abort and --status."))
-
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> DatabaseResult:
         match self.action:
             case "backup":
                 return self._backup(cluster, cancel, frontend)
             case "kick":
                 return self._kick(cluster, frontend)
-            case "restore":
-                return _last_restore(cluster) if self.status else self._restore(cluster, cancel, frontend)
             case _:
                 return self._members(cluster, frontend)
 
@@ -203,6 +184,36 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         members = kick(cluster, plan)
         return MembersResult({self.database: members}, describe_kick(plan, members), ok=True)
 
+
+class NorthboundQuery(DatabaseQuery, frozen=True):
+    """Show the status of all members of an OVN database, remove a member, back up or restore."""
+
+    resume: Annotated[bool, option("resume an interrupted restore", group=_RESTORE)] = False
+    abort: Annotated[bool, option("undo an interrupted restore", group=_RESTORE)] = False
+    status: Annotated[
+        bool, option("show the progress of the last restore; works offline", group=_RESTORE)
+    ] = False
+    seconds: Annotated[float, option("time limit of each step", group=_RESTORE)] = 300.0
+
+    database: ClassVar[DatabaseName] = "nb"
+
+    def needs(self) -> Iterator[Need]:
+        yield from super().needs()
+        if self.action == "restore" and not self.status:
+            yield self._write()
+
+    def validate(self, options: SessionOptions) -> None:
+        super().validate(options)
+        if self.action != "restore" and (self.resume or self.abort or self.status):
+            raise UsageError(tr("--resume, --abort and --status are options of nb restore."))
+        if sum((self.resume, self.abort, self.status, bool(self.target))) > 1:
+            raise UsageError(tr("Use only one of FILE, --resume, --abort and --status."))
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> DatabaseResult:
+        if self.action != "restore":
+            return super().execute(cluster, cancel, frontend)
+        return _last_restore(cluster) if self.status else self._restore(cluster, cancel, frontend)
+
     def _restore(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> RestoreResult:
         if self.resume or self.abort:
             plan = resume_plan(cluster, undo=self.abort)
@@ -213,12 +224,30 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         return RestoreResult(outcome, ok=True)
 
 
-class NorthboundQuery(DatabaseQuery, frozen=True):
-    database: ClassVar[DatabaseName] = "nb"
-
-
 class SouthboundQuery(DatabaseQuery, frozen=True):
+    action: Annotated[
+        Literal["status", "kick", "backup", "dbstatus"],
+        argument(
+            "status: every member of this database; dbstatus: both databases; kick SERVER: remove a member that is "
+            "gone for good; backup [FILE]: as a standalone database, verified"
+        ),
+    ]
+    target: Annotated[
+        str, argument("server ID for kick, a file (or directory) for backup", metavar="argument")
+    ] = ""
+
     database: ClassVar[DatabaseName] = "sb"
+
+    @classmethod
+    def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:
+        if args[:1] == ["restore"]:
+            raise UsageError(
+                tr(
+                    "Only the northbound database can be restored; for the southbound one ko-tui is read-only."
+                ),
+                tr("ovn-northd rebuilds it from the NB database."),
+            )
+        return args
 
 
 def _is_healthy(member: RaftMember) -> bool | None:
