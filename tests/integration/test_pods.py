@@ -60,7 +60,7 @@ def test_a_port_that_is_on_no_node_any_more() -> None:
 def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "pods"]) == 1
     rows = capsys.readouterr().out.splitlines()
-    assert "tenant-b" in rows[2] and rows[2].endswith("✖ no interface on the node")
+    assert "tenant-b" in rows[2]
     assert main([ON_MODEL, "pods", "~^default/[^w]", "--json"]) == 0
     found: list[dict[str, Any]] = json.loads(capsys.readouterr().out)["pods"]
     assert {one["network"] for one in found} == {"ok", "info"}

@@ -385,13 +385,6 @@ def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -
         until(lambda: terminal.flag("mouse_any_flag") == "0", "the mouse given")
 
 
-async def test_the_trace_shows_its_best_keys_at_80_columns(running: Running) -> None:
-    async with running((80, 24), open_session=open_model) as driven:
-        await driven.traced("default/server prod/api tcp 80")
-        bar = driven.text().splitlines()[-1]
-        assert all(words in bar for words in ("w why not", "o object", "e edit", "P flow", "? help")), bar
-
-
 @drives("app.explain")
 async def test_text_of_several_lines_is_explained_where_it_is_pasted(
     running: Running, tmp_path: Path

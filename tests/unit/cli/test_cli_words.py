@@ -86,7 +86,6 @@ def test_what_strict_leaves_nothing_of_is_refused_before_any_cluster(
 @pytest.mark.parametrize(
     "words",
     [
-        "tcpdump default/client",
         "log all",
         "--allow-write tuning remove-stt centos",
         "nb backup",

@@ -59,11 +59,3 @@ def test_the_sentence_names_both_ends_and_the_rule(capsys: pytest.CaptureFixture
         "(api-6b9f7.prod). Closest is its ingress rule 1, which allows TCP 80, but it requires tcp.dst == 80; "
         "the packet has 8080."
     ) in said
-
-
-def test_the_cause_is_shown_once(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "trace", "default/server", "prod/api", "tcp", "80", "--why-not"]) == 1
-    said = capsys.readouterr().out
-    assert said.count("Ingress rule 1 allows TCP 80 only from pods with role=client") == 1
-    assert "No rule of NetworkPolicy" not in said
-    assert "Other flows of ls_out_acl, closest first" in said

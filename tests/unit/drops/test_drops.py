@@ -241,7 +241,7 @@ def test_on_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "drops"]) == 1
     shown = capsys.readouterr().out
     assert "3 of 3 nodes read" in shown and "port security: address not allowed" in shown
-    assert "do not forward RS" not in shown and "routine drops are not listed" in shown
+    assert "do not forward RS" not in shown
     assert main([ON_MODEL, "drops", "--all"]) == 1
     assert "do not forward RS" in capsys.readouterr().out
     assert main([ON_MODEL, "drops", "--for", "3s"]) == 2

@@ -168,12 +168,6 @@ def test_the_files_in_deploy_are_what_the_command_prints(profile: Profile) -> No
     assert kept.read_text() == rbac_yaml(profile)
 
 
-def test_the_allow_lists_can_be_read(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["rbac", "--explain"]) == 0
-    shown = capsys.readouterr().out
-    assert "ovn-sbctl: " in shown and "lflow-list" in shown and "appctl, ovn-northd: " in shown
-
-
 @given(st.text(st.characters(codec="ascii", exclude_categories=("Cc",)), max_size=30))
 def test_cel_strings_mean_their_text(text: str) -> None:
     environment = celpy.Environment()

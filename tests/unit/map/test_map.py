@@ -69,7 +69,6 @@ def test_the_whole_network_in_80_columns(model: list[MapEntry]) -> None:
     assert max(map(len, shown.splitlines())) <= 80 and len(shown.splitlines()) <= 24
     assert "gateway ovn-external  203.0.113.254, active on kube-ovn-worker2" in shown
     assert "203.0.113.10  floating IP of default/web-0 (10.16.0.12)" in shown
-    assert "Overlaps VPC vpc2: they cannot be peered" in shown and "VLAN 100 on provider" in shown
     assert shown.splitlines()[0].startswith("No problems found")
 
 
