@@ -53,7 +53,7 @@ class Settings(SimpleNamespace):
     start: Annotated[
         str,
         "The screen that opens at startup.",
-        "status pods trace pipeline reach map drops openflow console capture",
+        "status pods trace pipeline reach map drops openflow console tcpdump",
     ] = "pods"
     clipboard: Annotated[
         str,
@@ -127,6 +127,8 @@ def parse_settings(values: Mapping[str, Any], origin: str) -> Settings:
     """Return settings from plain values, each checked. Raises ConfigError that names ``origin`` and the setting."""
     docs = setting_docs()
     values = {name: value for name, value in values.items() if name not in _REMOVED}
+    if values.get("start") == "capture":  # its name in 0.2.0
+        values["start"] = "tcpdump"
     for name, value in values.items():
         if name not in docs:
             raise ConfigError(

@@ -31,16 +31,6 @@ _CONNECTION_FLAGS = (
     "--udp",
 )
 _TABLE_FLAGS = ("--no-headers", "--sort-by", "--template")  # of kubectl get
-_ADVICE_BY_FLAG = {
-    **dict.fromkeys(
-        ("-w", "--watch"), N_("For a live view, run ko-tui without a command, or use ko-tui status --watch.")
-    ),
-    **dict.fromkeys(
-        ("-l", "--selector"), N_("Name one pod or workload. To check pods by label: ko-tui pods -l SELECTOR")
-    ),
-    "--continue-in": N_("Trace in each cluster. The first trace prints the command for the second."),
-    "--packets": N_("To see packets, use the command tcpdump or acl-sample."),
-}
 _TEMPLATES = (
     N_("unrecognized arguments: {arguments}"),
     N_("argument {name}: expected one argument"),
@@ -123,8 +113,12 @@ class QueryParser(GroupedParser):
             return tr("Endpoints, protocol and port are arguments, not options.")
         if unknown[1] in _TABLE_FLAGS and "json" in self.query_type.output_formats:
             return tr("To select fields, pipe -o json into jq.")
-        if unknown[1] in _ADVICE_BY_FLAG:
-            return tr(_ADVICE_BY_FLAG[unknown[1]])
+        if unknown[1] in ("-w", "--watch"):
+            return tr("For a live view, run ko-tui without a command, or use ko-tui status --watch.")
+        if unknown[1] in ("-l", "--selector"):
+            return tr("Name one pod or workload. To check pods by label: ko-tui pods -l SELECTOR")
+        if advice := self.query_type.removed_options.get(unknown[1]):
+            return tr(advice)
         return did_you_mean(most_similar(unknown[1], self.flags, cutoff=0.8))
 
     def _describe_missing(self, message: str) -> list[str]:

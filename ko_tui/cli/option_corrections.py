@@ -24,8 +24,7 @@ _ROLES = {
     **dict.fromkeys(("--since", "--since-time", "--tail", "--sort-by", "--timeout"), "unused"),
     **dict.fromkeys(("--show-labels", "--no-headers", "--dry-run", "--all", "--one-way"), "unused"),
 }
-_EQUIVALENTS = {
-    "--format": "--output",
+_TRACE_EQUIVALENTS = {
     "--format=explained": "-v",
     "--format=ovn-trace": "--raw",
     "--objects": "-v",
@@ -54,21 +53,20 @@ def accepted_args(parser: QueryParser, args: Sequence[str]) -> list[str] | None:
 
 def _accepts(parser: QueryParser, args: list[str]) -> bool:
     try:
-        parser.parse_query(parser.query_type.rewrite_args(args, Frontend()))
+        query, _ = parser.parse_query(parser.query_type.rewrite_args(args, Frontend()))
     except KoError:
         return False
-    return True
+    return query.prints_json or not query.json
 
 
 def _with_equivalents(parser: QueryParser, args: Sequence[str]) -> list[str]:
-    """Replace each option that the command lacks with its equivalent, if the command has that."""
-    equivalents = {
-        old: new for old, new in _EQUIVALENTS.items() if new in parser.flags and old not in parser.flags
-    }
-    formats, words = _take_options(args, equivalents.keys() & {"--format"})
-    for flag, value in formats.items():
-        words += [f"{flag}={value}"] if f"{flag}={value}" in equivalents else [flag, value]
-    return [equivalents.get(word, word) for word in words]
+    """Replace ``--format``, and the options of ovn-trace and of an earlier ``trace``, with their equivalents."""
+    equivalents = _TRACE_EQUIVALENTS if parser.query_type.external_tool == "ovn-trace" else {}
+    formats, words = _take_options(args, {"--format"} - {*parser.flags})
+    for name in formats.values():
+        words += [f"--format={name}"] if f"--format={name}" in equivalents else ["--output", name]
+    replacements = dict.fromkeys(equivalents[word] for word in words if word in equivalents)
+    return [*(word for word in words if word not in equivalents), *replacements]
 
 
 def _with_packet_fields(parser: QueryParser, args: Sequence[str]) -> list[str]:

@@ -27,7 +27,7 @@ _MODE_SCREENS = {
     "drops": "drops.counters:DropsScreen",
     "openflow": "flows.nodes:OpenFlowScreen",
     "console": "console.screen:ConsoleScreen",
-    "capture": "tcpdump.screen:TcpdumpScreen",
+    "tcpdump": "tcpdump.screen:TcpdumpScreen",
     "netpol": "pods.policies:PoliciesScreen",
     "sg": "pods.policies:GroupsScreen",
 }

@@ -181,7 +181,7 @@ SCREEN_MODES: tuple[ScreenMode, ...] = (
         "tool",
     ),
     ScreenMode(
-        "capture",
+        "tcpdump",
         "",
         N_("Capture"),
         N_("packets of a pod, decoded"),

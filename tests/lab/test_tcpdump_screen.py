@@ -38,7 +38,7 @@ async def capturing(
     monkeypatch.chdir(directory)
     messages: list[Message] = []
     options = SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin")
-    app = KoTuiApp(lambda: open_session(options), settings=Settings(start="capture"))
+    app = KoTuiApp(lambda: open_session(options), settings=Settings(start="tcpdump"))
     async with app.run_test(size=size, message_hook=messages.append) as pilot:
         driven = Driven(app, pilot, messages)
         await driven.settled()

@@ -320,6 +320,8 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
     """The exit status of every error, in place of the error's own."""
     external_tool: ClassVar[str] = ""
     """The tool whose options the command imitates. An unknown option is then reported as refused."""
+    removed_options: ClassVar[Mapping[str, str]] = {}
+    """For each option that an earlier release had, what to do instead."""
     reads_past: ClassVar[bool] = True
     """False if the answer has no meaning for a cluster at an earlier time. The ``:`` line then uses the present."""
 

@@ -83,7 +83,7 @@ class EndpointCommands:
 
     async def action_capture(self) -> None:
         if (endpoint := self._screen.selected_row()) is not None:
-            await self._navigator.visit("capture", endpoint.key)
+            await self._navigator.visit("tcpdump", endpoint.key)
 
     async def action_logical(self) -> None:
         """Open the flows in the endpoint's switch; for a Service, the switches and routers that have some."""

@@ -53,7 +53,7 @@ NOT_LIVE = N_("A capture needs a live cluster, but this is a snapshot.")
 class TcpdumpScreen(FormScreen):
     """The form for a capture, and below it the packets."""
 
-    mode = "capture"
+    mode = "tcpdump"
     commands: ClassVar[tuple[Command, ...]] = (
         Command("capture.trace", Shortcut.TRACE, N_("Trace the packet under the cursor"), N_("trace it")),
         Command("capture.fields", Shortcut.EDIT, N_("Edit fields"), N_("fields")),
@@ -112,7 +112,7 @@ class TcpdumpScreen(FormScreen):
 
     def apply_args(self, args: str) -> None:
         """Fill in ``ENDPOINT [FILTER]``. With a filter or an option of ``ko-tui tcpdump``, start at once."""
-        given = read_words("capture", args)
+        given = read_words("tcpdump", args)
         endpoint, _, expression = given.rest.partition(" ")
         self.field("endpoint").value = ",".join(filter(None, [endpoint, *given.options.get("--also", ())]))
         self.field("filter").value = expression.strip("'\"")
@@ -210,8 +210,8 @@ class TcpdumpScreen(FormScreen):
                 on_command=commands.append,
             )
 
-        self.run_task("capture", run, self._finished, label=tr("capturing"), on_error=self._failed)
-        self._capture = self.tasks["capture"]
+        self.run_task("tcpdump", run, self._finished, label=tr("capturing"), on_error=self._failed)
+        self._capture = self.tasks["tcpdump"]
         self._flush_timer.resume()
 
     def _flush(self, *, final: bool = False) -> None:

@@ -331,7 +331,7 @@ async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
     ) as driven:
         await driven.until(lambda: [n for n in driven.app._notifications if "is assigned" in n.message])
         await driven.press("t")
-        await driven.until(lambda: driven.app.current_mode == "capture")
+        await driven.until(lambda: driven.app.current_mode == "tcpdump")
 
 
 # -- moving in any list -------------------------------------------------------------------------------------------

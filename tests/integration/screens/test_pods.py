@@ -140,7 +140,7 @@ async def test_a_pod_is_traced_from_and_to_and_captured(running: Running) -> Non
         await driven.press("escape", "escape", "2")
         await driven.until(lambda: driven.app.current_mode == "pods")
         await driven.press("c")
-        await driven.until(lambda: driven.app.current_mode == "capture")
+        await driven.until(lambda: driven.app.current_mode == "tcpdump")
 
 
 @drives("pods.trace-from")

@@ -33,7 +33,7 @@ async def test_pods_trace_and_capture_take_the_pod_along(running: Running) -> No
         for key, place, field in (
             ("t", "trace", "source"),
             ("T", "trace", "destination"),
-            ("c", "capture", "endpoint"),
+            ("c", "tcpdump", "endpoint"),
         ):
             await driven.press(key)
             await driven.opened(place)

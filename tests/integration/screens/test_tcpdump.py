@@ -20,24 +20,24 @@ from tests.support.saved import open_model
         ("zh", "抓包需要在线集群，而这是快照。"),
     ],
 )
-@pytest.mark.parametrize("start", ["pods", "capture"])
+@pytest.mark.parametrize("start", ["pods", "tcpdump"])
 async def test_a_snapshot_says_below_the_form_that_it_cannot_capture(
     running: Running, start: str, lang: str, words: str
 ) -> None:
     async with running(open_session=open_model, settings=Settings(start=start, lang=lang)) as driven:
-        if start != "capture":
-            await driven.go(BY_MODE["capture"])
+        if start != "tcpdump":
+            await driven.go(BY_MODE["tcpdump"])
         await driven.sees(words)
         assert driven.text().splitlines()[9].strip("│ ") == words, "right below the fields"
         await driven.paste("default/client")
         await driven.press("enter")
         await driven.until(lambda: driven.text().count(words) == 2, "at the foot too")
-        assert "capture" not in driven.app.screen.tasks
+        assert "tcpdump" not in driven.app.screen.tasks
 
 
 @drives("capture.fields", "capture.filter", "app.back")
 async def test_capture_by_its_keys(running: Running) -> None:
-    async with running(settings=Settings(start="capture")) as driven:
+    async with running(settings=Settings(start="tcpdump")) as driven:
         await driven.press("escape")
         assert isinstance(driven.app.focused, LineView)
         await driven.press("r")

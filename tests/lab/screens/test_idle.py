@@ -31,7 +31,7 @@ QUIET = (
     "changes",
     "openflow",
     "console",
-    "capture",
+    "tcpdump",
 )
 Opener = Callable[..., Any]
 

@@ -55,7 +55,8 @@ def test_correction(typed: str, suggested: str, capsys: pytest.CaptureFixture[st
         ("trace a --format ovn-trace b", "trace a b --raw"),
         ("trace a b --format=explained", "trace a b -v"),
         ("trace a b --all", "trace a b --raw"),
-        ("whois a --all", "whois a"),
+        ("trace a b --summary --minimal", "trace a b --raw"),
+        ("nb status --all --json", "nb status --json"),
         ("reach db --all --port 80", "reach db --all 80"),
         ("trace a b --one-way --objects", "trace a b -v"),
         ("follow a b --family 6", "follow a b family=6"),
@@ -95,6 +96,7 @@ def test_only_nb_has_the_options_of_restore() -> None:
     ("typed", "advice"),
     [
         ("trace a b --continue-in other", "each cluster"),
+        ("trace a b --all --json", "Example:"),
         ("drops --packets", "acl-sample"),
         ("--demo reload", "live cluster"),
     ],

@@ -1,4 +1,4 @@
-"""The headline of a NetworkPolicy's drop, on the snapshot that comes with ko-tui."""
+"""The headline of a NetworkPolicy's drop, on the saved model."""
 
 from __future__ import annotations
 

@@ -55,7 +55,7 @@ JOURNEYS = {
     "openflow": Journey((":openflow",), "OpenFlowScreen"),
     "node-flows": Journey((":openflow kube-ovn-worker",), "NodeFlowsScreen"),
     "console": Journey((":nbctl show",), "ConsoleScreen"),
-    "capture": Journey((":capture",), "TcpdumpScreen"),
+    "tcpdump": Journey((":capture",), "TcpdumpScreen"),
     "netpol": Journey((":netpol",), "PoliciesScreen"),
     "sg": Journey((":sg",), "GroupsScreen"),
     "help": Journey(("question_mark",), "TextScreen"),

@@ -1,4 +1,4 @@
-"""What a trace says to do next, on the snapshot that comes with ko-tui and on short recorded endings."""
+"""What a trace says to do next, on the saved model and on short recorded endings."""
 
 from __future__ import annotations
 

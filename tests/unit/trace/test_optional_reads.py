@@ -43,8 +43,8 @@ def test_the_reads_in_a_gateway_can_be_cancelled(monkeypatch: pytest.MonkeyPatch
     assert passed[0] is cancel
 
 
-def test_a_peer_that_is_newer_than_the_list_has_its_labels(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(cause, "pod_labels", lambda _: {})
+def test_a_recreated_peer_has_its_own_labels(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(cause, "pod_labels", lambda _: {("default", "client", "earlier"): {"role": "guest"}})
     with closing(open_model()) as cluster:
         client = next(end for end in cluster.inventory().endpoints if end.key == "default/client")
         assert cause._labels(cluster, client, cause.CauseDetail.RULE)["role"] == "client"

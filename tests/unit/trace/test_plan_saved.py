@@ -1,4 +1,4 @@
-"""Plans and replies made from the snapshot that comes with ko-tui."""
+"""Plans and replies made from the saved model."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Sentences of single stages, on the snapshot that comes with ko-tui."""
+"""Sentences of single stages, on the saved model."""
 
 from __future__ import annotations
 

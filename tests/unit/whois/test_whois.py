@@ -1,4 +1,4 @@
-"""Who has an address, on the saved cluster that comes with ko-tui with some more objects."""
+"""Who has an address, on the saved model with some more objects."""
 
 from __future__ import annotations
 

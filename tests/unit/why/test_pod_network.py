@@ -1,4 +1,4 @@
-"""Why a pod has no network, on the saved cluster that comes with ko-tui; tests/lab/test_why.py has the steps."""
+"""Why a pod has no network, on the saved model; tests/lab/test_why.py has the steps."""
 
 from __future__ import annotations
 

@@ -73,6 +73,8 @@ class Drops(Query[DropsResult], frozen=True):
     previous: DropReport | None = None  # the reading from which rates are measured
     max_nodes: int = MAX_NODES
 
+    removed_options: ClassVar = {"--packets": N_("To see packets, use the command tcpdump or acl-sample.")}
+
     @property
     def streams(self) -> bool:
         return self.watch

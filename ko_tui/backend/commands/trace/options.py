@@ -88,6 +88,9 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
 
     cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace", "--at")
     external_tool: ClassVar[str] = "ovn-trace"
+    removed_options: ClassVar = {
+        "--continue-in": N_("Trace in each cluster. The first trace prints the command for the second.")
+    }
 
     @property
     def is_offline(self) -> bool:

@@ -8,8 +8,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import PODS, NotInSnapshotError
 from ko_tui.backend.model.shared_facts import survey_fact
 
-PodLabels = Mapping[tuple[str, str], Mapping[str, str]]
-"""By namespace and name."""
+PodLabels = Mapping[tuple[str, str, str], Mapping[str, str]]
+"""By namespace, name and UID: a pod that was recreated has the same name."""
 
 
 @survey_fact
@@ -19,6 +19,6 @@ def pod_labels(cluster: Cluster) -> PodLabels:
     A pod that was just created may be missing.
     """
     try:
-        return {(pod.namespace, pod.name): pod.labels for pod in cluster.objects(PODS)}
+        return {(pod.namespace, pod.name, pod.metadata.uid): pod.labels for pod in cluster.objects(PODS)}
     except NotInSnapshotError:
         return {}

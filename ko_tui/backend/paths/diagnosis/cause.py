@@ -416,7 +416,7 @@ def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str
         return {}
     # With the inventory, many peers are traced for the same rule, so one list is cheaper.
     if detail is not CauseDetail.PEER and cluster.known_inventory() is not None:
-        labels = pod_labels(cluster).get((pod.namespace, pod.name))
+        labels = pod_labels(cluster).get((pod.namespace, pod.name, pod.uid))
         if labels is not None:
             return labels
     return _object(cluster, "Pod", pod.namespace, pod.name).labels

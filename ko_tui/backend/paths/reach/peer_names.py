@@ -60,7 +60,7 @@ class PeerNames:
         yield "namespace", sender.namespace, ""
         yield "workload", workload_key(sender), ""
         yield from ((kind, name, "") for kind, name in (("vpc", sender.vpc), ("node", sender.node)) if name)
-        labels = self._labels.get((sender.namespace, sender.name), {})
+        labels = self._labels.get((sender.namespace, sender.name, sender.uid), {})
         for key in sorted(labels.keys() - _GENERATED_LABELS):
             label = f"{key}={labels[key]}"
             yield "policy label" if label in self._policy_labels else "label", label, sender.namespace

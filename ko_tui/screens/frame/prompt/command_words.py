@@ -33,10 +33,9 @@ SCREEN_FLAGS: Mapping[str, Sequence[str]] = {
     "changes": ["-n", "--since", "--all", "--effects"],
     "drops": ["--all", "--watch"],
     "what-if": ["-n", "--delete", "--all"],
-    "capture": ["-c", "-w", "--seconds", "--also"],
+    "tcpdump": ["-c", "-w", "--seconds", "--also"],
 }
 """The options that each mode honours. Their other names and their values come from the query of the mode."""
-_QUERY_NAMES = {"capture": "tcpdump"}
 _NOT_FIELDS = {
     "-n": ScreenOption(("-n", "--namespace")),
     "-l": ScreenOption(("-l", "--selector")),
@@ -116,7 +115,7 @@ def screen_options(mode: str) -> list[ScreenOption]:
 
 
 def _query_option(mode: str, flag: str) -> ScreenOption:
-    query_type = load_query(QUERIES[_QUERY_NAMES.get(mode, mode)])
+    query_type = load_query(QUERIES[mode])
     field = next(field for field in query_fields(query_type) if flag in field.flags)
     names = (flag, *(name for name in field.flags if name != flag))
     return ScreenOption(names, field.value_type is not bool, field.choices)
