@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from tests.support.lab import central
 from tests.support.lab.api.status import ApiError
+from tests.support.lab.api.store import Change
 from tests.support.lab.cluster import Lab
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.objects.services import slice_name
@@ -14,20 +15,43 @@ from tests.support.lab.places import LabFailed
 from tests.support.lab.topology import LEADER_SERVICES, NAMESPACE, NODES
 from tests.support.lab.vips import LOAD_BALANCER
 
-_INTERVAL = 0.2  # seconds
+_RETRY_SECONDS = 0.2
 
 
 async def follow_leaders(api: ApiOnlyLab, ovn: Lab) -> None:
-    """Write the backends when the endpoints change, until cancelled. Retry while the database has no leader."""
+    """Write the backends when the endpoints change, until cancelled."""
+    loop = asyncio.get_running_loop()
+    changed = asyncio.Event()
+
+    def on_change(change: Change) -> None:
+        if change.kind.kind == "EndpointSlice":
+            with suppress(RuntimeError):  # the loop has closed
+                loop.call_soon_threadsafe(changed.set)
+
+    stop = api.server.store.listen(on_change)
+    try:
+        await _write_changes(api, ovn, changed)
+    finally:
+        stop()
+
+
+async def _write_changes(api: ApiOnlyLab, ovn: Lab, changed: asyncio.Event) -> None:
+    """Update the backends now, and whenever ``changed`` is set. Retry while the database has no leader."""
     written = {name: [NODES[0].ip] for name in LEADER_SERVICES}  # as recorded
     while True:
-        await asyncio.sleep(_INTERVAL)
-        with suppress(ApiError, LabFailed):
+        changed.clear()
+        try:
             wanted = {name: _endpoints(api, name) for name in LEADER_SERVICES}
             if wanted != written:
-                written = {}  # a write that times out may still be committed
                 await asyncio.to_thread(_write, ovn, wanted)
                 written = wanted
+        except ApiError:
+            pass  # a slice is missing; its creation is a change
+        except LabFailed:
+            written = {}  # a write that times out may still be committed
+            await asyncio.sleep(_RETRY_SECONDS)
+            continue
+        await changed.wait()
 
 
 def _endpoints(api: ApiOnlyLab, service: str) -> list[str]:
