@@ -122,7 +122,7 @@ def aimed(changes: Changes) -> list[Aimed]:
         )
         assert remove is not None
         made = changes._object("NetworkPolicy", manifest.name, manifest.namespace, spec)
-        return made, Change(f"delete {manifest.name}", lambda to: remove(manifest, to))
+        return made, Change(f"delete {manifest.name}", lambda to: remove(changes.session, manifest, to))
 
     def subnet(**spec: object) -> Change:
         return changes._object("Subnet", "ovn-default", "", {"private": False, "acls": [], **spec})

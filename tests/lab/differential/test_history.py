@@ -43,7 +43,7 @@ pytestmark = pytest.mark.skipif(
 )
 
 
-@pytest.mark.parametrize("seed", [2, 9])
+@pytest.mark.parametrize("seed", [0, 2, 9])
 def test_when_names_each_change_of_a_connection(seed: int) -> None:
     assert one_history(seed, 40) == []
 
@@ -126,6 +126,14 @@ def test_a_repair_that_is_undone_after_a_second_is_a_line() -> None:
     with lived(BLOCK, ALLOW, BLOCK, apart=1.0) as session:
         text = when(session, PAIR)
     assert text.startswith("Broken since") and ", for 1." in text.replace("for 0.", "for 1.")
+
+
+@pytest.mark.parametrize("port", ["client.default", "server.default"])
+def test_a_port_that_is_enabled_for_less_than_the_clock_tolerance_works_then(port: str) -> None:
+    steps = [f"lsp-set-enabled {port} {state}" for state in ("disabled", "enabled", "disabled")]
+    with lived(*steps, apart=0.5) as session:
+        states = connection_history(session, parse_words(PAIR.split())).states
+    assert [state.works for state in states] == [False, True, False, True]
 
 
 def test_a_repair_that_lasts_begins_a_period_however_soon_it_comes() -> None:
