@@ -43,6 +43,16 @@ def test_a_live_cluster_is_copied(running_lab: RunningLab, line: CommandLine) ->
     assert after == before
 
 
+def test_a_new_vpc_gets_load_balancers_that_the_schema_allows(
+    running_lab: RunningLab, line: CommandLine, tmp_path: Path
+) -> None:
+    file = tmp_path / "vpc.yaml"
+    file.write_text("{apiVersion: kubeovn.io/v1, kind: Vpc, metadata: {name: blue}, spec: {}}")
+    done = line(running_lab, "what-if", "--json", "-f", str(file))
+    assert done.status == 0, done.err
+    assert json.loads(done.out)["effects"] == []
+
+
 def test_a_pod_with_the_clusters_own_northd_is_removed(changed_lab: RunningLab, line: CommandLine) -> None:
     words = ("what-if", "--pod", "--json", "--", "nbctl", "lsp-set-enabled", "tenant-a.vpc2", "disabled")
     refused = line(changed_lab, *words)

@@ -75,9 +75,10 @@ def has_affinity(balancer: Row) -> bool:
 def create_vpc_balancers(work: Reconciliation, vpc: str) -> None:
     """Create those load balancers of a VPC that do not exist."""
     options = {"prefer_local_backend": str(bool(work.flags.enable_ovn_lb_prefer_local)).lower()}
+    hashes_ipv6 = work.release >= (1, 15) and work.draft.allows(BALANCER, "selection_fields", "ipv6_src")
     sticky = {
         "options": {**options, "affinity_timeout": _AFFINITY_SECONDS},
-        "selection_fields": ("ip_src", "ipv6_src") if work.release >= (1, 15) else ("ip_src",),
+        "selection_fields": ("ip_src", "ipv6_src") if hashes_ipv6 else ("ip_src",),
     }
     for protocol in PROTOCOLS:
         for affinity in (False, True):

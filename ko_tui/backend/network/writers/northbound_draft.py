@@ -83,6 +83,11 @@ class NorthboundDraft:
             index.setdefault(row[column], []).append(uuid)
         return row
 
+    def allows(self, table: str, column: str, value: object) -> bool:
+        """Return whether the schema allows a value in a column."""
+        choices = self._database.table(table).columns[column].choices
+        return not choices or value in choices
+
     def ensure(self, table: str, name: str, **columns: Any) -> Row:
         """Return the row with a name. If there is none, insert one with these columns."""
         return self.named(table, name) or self.add(table, name=name, **columns)
