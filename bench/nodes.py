@@ -33,13 +33,13 @@ def main() -> None:
         others = [0.0]
 
         def came(checks: list[Finding]) -> None:
-            if checks[0].place not in silent:
+            if checks[0].object not in silent:
                 others[0] = time.perf_counter() - began
 
         report = env_check(session, on_checks=came)
         whole = time.perf_counter() - began
         session.close()
-    named = {c.place for c in report.checks if c.level is Severity.UNKNOWN and c.place in silent}
+    named = {c.object for c in report.checks if c.severity is Severity.UNKNOWN and c.object in silent}
     goal = NODES * QUESTIONS * EACH
     print(
         f"nodes.env_check_of_the_others {others[0]:.1f}s <={goal:.0f}s {'ok' if others[0] <= goal else 'short'}"

@@ -117,7 +117,7 @@ def bench_exec(kubeconfig: Path) -> None:
 def read_raw(kubeconfig: Path) -> float:
     """The same pages, read and thrown away: seconds."""
     target = load_kubeconfig(str(kubeconfig), {}).target("admin-token")
-    authority = target.cluster.content("certificate-authority").decode()
+    authority = target.cluster.authority().decode()
     context = ssl.create_default_context(cadata=authority)
     pool = urllib3.PoolManager(ssl_context=context)
     headers = {"Authorization": "Bearer admin-token-of-the-lab", "Accept-Encoding": "gzip"}
@@ -125,7 +125,7 @@ def read_raw(kubeconfig: Path) -> float:
     token = ""
     while True:
         fields = {"limit": "500", **({"continue": token} if token else {})}
-        answer = pool.request("GET", f"{target.server}/api/v1/pods", fields=fields, headers=headers)
+        answer = pool.request("GET", f"{target.cluster.server}/api/v1/pods", fields=fields, headers=headers)
         head = answer.data[:2000].decode("utf-8", "replace")
         token = head.partition('"continue":"')[2].partition('"')[0]
         if not token:

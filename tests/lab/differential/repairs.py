@@ -34,6 +34,7 @@ from ko_tui.backend.commands.fix.repairs import Repair, find_repairs
 from ko_tui.backend.commands.what_if.database_copy import copy_database
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.trial import prepare_change
+from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.network.writers.manifests import ObjectManifest, read_manifests
 from ko_tui.backend.paths.reach.network_state import LOST
 from ko_tui.backend.paths.trace.request import parse_line
@@ -78,6 +79,7 @@ class LabDatabase(OvnCopy):
         self.lab = lab
 
     def database(self, name: Any) -> Database:
+        self._cluster.database(name, max_age=0)  # each transaction builds on the one before it
         content = io.BytesIO()
         copy_database(self._cluster, name, content)
         return loads(content.getvalue(), name)
@@ -112,8 +114,8 @@ def random_fault(random: Random) -> tuple[str, Fault]:
         "subnet ACL": applied("Subnet", {"name": pod.subnet}, acls=[acl]),
         "SecurityGroup": applied("SecurityGroup", {"name": "sg1"}, ingressRules=[], egressRules=[]),
         "policy route": applied("Vpc", {"name": "ovn-cluster"}, policyRoutes=[*NAT_POLICY_ROUTES, route]),
-        "selector": applied("Service", {"name": "web"}, selector=labels),
-        "Service port": applied("Service", {"name": "web"}, ports=[{"port": 81, "targetPort": 8080}]),
+        "selector": edited_service(selector=labels),
+        "Service port": edited_service(ports=[{"port": 81, "targetPort": 8080}]),
         "label": applied("Pod", {"name": "client", "labels": {"role": "guest"}}),
         "annotation": applied("Pod", {"name": pod.name, "namespace": pod.namespace, "annotations": group}),
         "peering": random.choice([TO_BLUE, HALF_PEERED]),
@@ -128,6 +130,16 @@ def random_fault(random: Random) -> tuple[str, Fault]:
 def applied(kind: str, metadata: dict[str, Any], **spec: Any) -> Fault:
     """Return the fault that one object makes."""
     return Fault(json.dumps({"kind": kind, "metadata": metadata, "spec": spec}))
+
+
+def edited_service(**spec: Any) -> Fault:
+    """Return the fault that replaces fields of the Service web. ``kubectl apply`` removes only what it applied."""
+    web = next(one for one in SERVICES if one.name == "web")
+    old = {"selector": web.selector, "ports": [{"port": one.port} for one in web.ports]}
+    last = json.dumps({"spec": {name: old[name] for name in spec}})
+    metadata = {"name": web.name, "namespace": web.namespace}
+    item = {"kind": "Service", "metadata": {**metadata, "annotations": {LAST_APPLIED: last}}}
+    return applied("Service", metadata, **spec)._replace(objects=json.dumps([item]))
 
 
 def _put_back(old: dict[str, Any], item: dict[str, Any]) -> None:
