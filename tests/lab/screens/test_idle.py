@@ -17,6 +17,7 @@ from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running
 from tests.lab.screens.idle import ScreenClock, split_requests
 from tests.support.lab.round_trips import PATIENT
 from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import pod
 
 pytestmark = pytest.mark.lab
 EXECS_PER_MINUTE = 12
@@ -88,8 +89,11 @@ def screen_on_lab(running: Running, running_lab: RunningLab, clock: ScreenClock)
 async def test_an_idle_screen_keeps_to_its_budget(
     screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock, mode: str, line: str
 ) -> None:
+    if mode == "drops":  # a rule that has dropped packets must be looked up
+        assert not running_lab.cluster.ask("default/server", pod("prod/api-6b9f7").ips[0], 80, seconds=0.5)
     async with screen_on_lab(mode, line) as driven:
-        await clock.pass_time(driven, 75)
+        # The watches on the databases start once, with the first refresh after a minute.
+        await clock.pass_time(driven, 100 if mode == "drops" else 75)
         before = len(running_lab.audit)
         await clock.pass_time(driven, 120)
         execs, requests = split_requests(list(running_lab.audit)[before:])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from contextlib import closing
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -26,7 +27,7 @@ from ko_tui.backend.commands.drops.node_counters import (
     parse_filtered,
     parse_tables,
 )
-from ko_tui.backend.commands.drops.rules import CookieRows, RuleResolver
+from ko_tui.backend.commands.drops.rules import CookieRows, RuleResolver, stand_in_flow
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.trace.request import parse_words
@@ -34,6 +35,7 @@ from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
@@ -277,3 +279,19 @@ def test_the_table_fits_a_narrow_terminal() -> None:
     assert ["TOTAL", "NODE", "RULE"] in [plain(line).split() for line in narrow]
     assert any("WHERE" in plain(line) for line in wide)
     assert len(folded(narrow, 80)) < 24
+
+
+def test_the_owner_of_a_rule_is_looked_up_until_it_is_found() -> None:
+    lookup = f"{RuleResolver.__module__}.find_owner"
+    with closing(open_model()) as cluster:
+        trace = trace_request(cluster, parse_words(["default/server", "prod/api-6b9f7", "tcp", "80"]))
+        owners = flow_objects(cluster, [stage.stage.uuid for stage in trace.flows.stages if stage.stage.uuid])
+        flows = [stand_in_flow(cookie, 1) for cookie, owner in owners.items() if owner.kind == "ACL"]
+        with patch(lookup, return_value=None):
+            RuleResolver(cluster).load(flows)
+        with patch(lookup, wraps=find_owner) as first:
+            RuleResolver(cluster).load(flows)
+        with patch(lookup, wraps=find_owner) as second:
+            RuleResolver(cluster).load(flows)
+    assert first.called
+    assert not second.called

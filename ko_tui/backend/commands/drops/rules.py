@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from functools import partial
 
 from msgspec import Struct, field
 
@@ -34,7 +35,7 @@ from ko_tui.backend.model.flows.logical import (
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.flows.services import services_by_address
 from ko_tui.backend.model.names.lookup import owner_of_port
-from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.session_state import Explanations, session_state, state_since_refresh
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -97,6 +98,10 @@ class CookieRows(Struct, frozen=True):
         return new
 
 
+class _KnownOwners(Explanations[ObjectRef | None]):
+    """The northbound rows behind cookies. To find one reads whole tables, too much for each reading of counters."""
+
+
 class RuleResolver:
     """Maps OpenFlow flows to their rules. Call :meth:`load` with the flows first."""
 
@@ -146,10 +151,13 @@ class RuleResolver:
         return self._logical_rule(flow, row, datapath)
 
     def _load_owners(self, cookies: Sequence[str], northbound: NorthboundRows) -> None:
+        known = state_since_refresh(self._cluster, _KnownOwners)
         for cookie in cookies:
             row = self._rows.logical_flows.get(cookie)
             if row is not None and (hint := stage_hint(row)):
-                self._owners[cookie] = find_owner(hint, northbound, str(row["match"]), int(row["priority"]))
+                find = partial(find_owner, hint, northbound, str(row["match"]), int(row["priority"]))
+                self._owners[cookie] = known.of(cookie, find)
+        known.keep_only(cookie for cookie, owner in self._owners.items() if _is_resolved(owner))
 
     def _logical_rule(self, flow: OpenFlow, row: Row, datapath: DatapathInfo | None) -> DropRule:
         name = stage_name(row)
