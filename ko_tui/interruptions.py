@@ -10,7 +10,7 @@ from __future__ import annotations
 PREFIX = "{interrupts_"
 INTERRUPTIONS = {
     # Its Deployment has maxUnavailable: 100%.
-    "{interrupts_controller}": "new pods and network changes wait for it",
+    "{interrupts_controller}": "new pods and network changes wait for it; check the status again afterwards",
     "{interrupts_cni}": "new pods on that node wait for it",
     # start-ovs.sh stops ovs-vswitchd, unless the pod ends for an upgrade.
     "{interrupts_ovs}": "interrupts all pod traffic on that node",

@@ -27,6 +27,7 @@ from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.subnets.rows.unowned import OldRow
 from ko_tui.i18n import N_, tr
 
 
@@ -52,7 +53,8 @@ _FIRST = (
     "controller.",
     "component.",
 )
-_LAST = ("log.", "row.", "endpoint.", "version.", "growth.")
+# An altered row is also reported as missing. The advice that restores it must precede the one that removes it.
+_LAST = (OldRow.key, "log.", "row.", "endpoint.", "version.", "growth.")
 _REACHED = {
     "gateway": N_("OVN allows pods to reach their gateway"),
     "dns": N_("OVN allows pods to reach DNS"),
