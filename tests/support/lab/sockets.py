@@ -73,6 +73,7 @@ class Servers:
     def __init__(self, lab: Lab, listeners: Iterable[Listener] = LISTENERS) -> None:
         self._lab, self._listeners = lab, listeners
         self._selector = selectors.DefaultSelector()
+        self._lock = threading.Lock()  # a test may close a connection that is being served
         self._wake, self._waker = socket.socketpair()
         self._thread: threading.Thread | None = None
 
@@ -90,16 +91,19 @@ class Servers:
 
     def remove(self, pod: str) -> None:
         """Close the sockets of a pod (``ns/name``)."""
-        for key in list(self._selector.get_map().values()):
+        with self._lock:
+            keys = list(self._selector.get_map().values())
+        for key in keys:
             if key.data is not None and key.data.pod == pod:
                 self.close(key.data)
 
     def close(self, listener: Listener) -> bool:
         """Close the sockets of one port, and return whether it was open."""
-        keys = [key for key in list(self._selector.get_map().values()) if key.data == listener]
-        for key in keys:
-            self._selector.unregister(key.fileobj)
-            key.fileobj.close()  # type: ignore[union-attr]
+        with self._lock:
+            keys = [key for key in self._selector.get_map().values() if key.data == listener]
+            for key in keys:
+                self._selector.unregister(key.fileobj)
+                key.fileobj.close()  # type: ignore[union-attr]
         return bool(keys)
 
     def stop(self) -> None:
@@ -119,7 +123,7 @@ class Servers:
             for key, _ in self._selector.select():
                 if key.fileobj is self._wake:
                     return
-                with contextlib.suppress(OSError):
+                with self._lock, contextlib.suppress(OSError):
                     self._answer(key.fileobj, key.data)  # type: ignore[arg-type]
 
     def _answer(self, own: socket.socket, listener: Listener) -> None:
