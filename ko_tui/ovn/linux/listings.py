@@ -1,19 +1,13 @@
-"""Parse the neighbours, sockets, device settings, IPsec policies, virtual servers and nftables tables of a kernel."""
+"""Parse the neighbours, sockets, device settings, IPsec policies and virtual servers of a kernel."""
 
 from __future__ import annotations
 
-import struct
 from itertools import pairwise
 from typing import NamedTuple
 
 from ko_tui.ovn.addresses import in_networks, parse_address
 from ko_tui.ovn.linux.packet import KernelPacket
 
-_NFT_FAMILIES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}  # NFPROTO_*
-_NFT_NEW_TABLE = 0x0A00
-_NETLINK_ERROR = 2
-# nlmsghdr (length, type), nfgenmsg (family), and the length of the first attribute, which is the name.
-_NFT_HEADER = struct.Struct("<IH10xB3xH2x")
 _IPVS_PROTOCOLS = {"-t": "tcp", "-u": "udp", "--sctp-service": "sctp"}
 
 
@@ -102,18 +96,3 @@ def parse_virtual_servers(text: str) -> dict[tuple[str, str], list[str]]:
             if "-r" in options and options.get("-w") != "0":
                 real.append(options["-r"])
     return servers
-
-
-def parse_nft_tables(text: str) -> list[tuple[str, str]]:
-    """Return the family and name of each table in the reply to NFT_MSG_GETTABLE, in hex. Raises ValueError."""
-    reply = bytes.fromhex(text)
-    tables = []
-    while len(reply) >= _NFT_HEADER.size:
-        length, kind, family, name_length = _NFT_HEADER.unpack_from(reply)
-        if kind == _NETLINK_ERROR or length < _NFT_HEADER.size:
-            raise ValueError("NFT_MSG_GETTABLE")
-        if kind == _NFT_NEW_TABLE:
-            name = reply[_NFT_HEADER.size :][: name_length - 4].rstrip(b"\0")
-            tables.append((_NFT_FAMILIES.get(family, str(family)), name.decode(errors="replace")))
-        reply = reply[length:]
-    return tables

@@ -1,122 +1,52 @@
-"""The conditions of iptables rules. Sources: iptables(8), iptables-extensions(8), ipset(8)."""
+"""The matches of iptables that are evaluated. Any other is unknown. Sources: iptables(8), iptables-extensions(8)."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
 from ipaddress import ip_address
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.linux.packet import KernelPacket, has_mark, in_range
+from ko_tui.ovn.linux.logic import all_hold, any_holds, negate
+from ko_tui.ovn.linux.packet import KernelPacket, has_mark, has_protocol, in_range
+from ko_tui.ovn.linux.rules import MISS, UNKNOWN_CONDITION, Context, Effect, Statement, action, condition
 
-_ECHO_TYPES = {(4, False): "8", (4, True): "0", (6, False): "128", (6, True): "129"}
-_ND_TYPES = {(6, False): "135", (6, True): "136"}
-# These count, remember or configure another condition.
-_ALWAYS = {
-    "--nfacct-name",
-    "--set",
-    "--name",
-    "--mask",
-    "--rsource",
-    "--seconds",
-    "--reap",
-    "--mode",
-    "--packet",
-}
+Options = Mapping[str, str]
+"""The value of each option. A negated one starts with "! "."""
+_OptionTest = Callable[[KernelPacket, str, Context], bool | None]
 
 
-class IpSet(NamedTuple):
-    """``dimensions`` are the parts of its type, such as ``ip`` and ``port``. A member has its options after it."""
+class Extension(NamedTuple):
+    """A match or a target with the ``options`` that are evaluated. Any other may change the meaning of these."""
 
-    dimensions: Sequence[str]
-    members: list[str]
-
-
-class Lookups(Protocol):
-    """What conditions look up outside of the packet."""
-
-    def ipsets(self) -> Mapping[str, IpSet]: ...
-
-    def is_local(self, address: str) -> bool: ...
+    options: Collection[str]
+    build: Callable[[Options], Statement]
 
 
-def parse_ipsets(text: str) -> dict[str, IpSet]:
-    """Return the sets in the output of ``ipset save``, by name."""
-    sets = {}
-    for line in text.splitlines():
-        match line.split(maxsplit=2):
-            case ["create", name, definition]:
-                sets[name] = IpSet(definition.split()[0].partition(":")[2].split(","), [])
-            case ["add", name, member] if name in sets:
-                sets[name].members.append(member)
-    return sets
+def match_statement(name: str, options: Options) -> Statement:
+    """Return the statement for ``-m NAME``. The name "" stands for the options that need no extension."""
+    match = MATCHES.get(name)
+    if match is None or options.keys() - match.options:
+        return UNKNOWN_CONDITION
+    return match.build(options)
 
 
-def condition_holds(option: str, value: str, packet: KernelPacket, lookups: Lookups | None) -> bool | None:
-    """Return whether a packet meets a condition; None if that is unknown. A negated ``value`` starts with "! "."""
-    try:
-        holds = _holds(option, value.removeprefix("! "), packet, lookups)
-    except ValueError:
-        return None
-    return None if holds is None else holds is not value.startswith("! ")
+def _each(tests: Mapping[str, _OptionTest]) -> Extension:
+    """Return a match whose options must all hold."""
+
+    def holds(options: Options, packet: KernelPacket, context: Context) -> bool | None:
+        return all_hold(
+            negate(tests[option](packet, value.removeprefix("! "), context), value.startswith("! "))
+            for option, value in options.items()
+        )
+
+    return Extension(tests, lambda options: condition(partial(holds, options)))
 
 
-def _holds(option: str, value: str, packet: KernelPacket, lookups: Lookups | None) -> bool | None:
-    if option in _ALWAYS:
-        return True
-    if option in _OF_PACKET:
-        return _OF_PACKET[option](packet, value)
-    if lookups is not None and option == "--match-set":
-        name, sides = value.split()
-        ipset = lookups.ipsets().get(name)
-        return None if ipset is None else _is_in_set(packet, ipset, sides.split(","))
-    if lookups is not None and option in ("--src-type", "--dst-type"):
-        address = packet.source if option == "--src-type" else packet.destination
-        return ("LOCAL" if lookups.is_local(address) else "UNICAST") in value.split(",")
-    return None
-
-
-def _is_in_set(packet: KernelPacket, ipset: IpSet, sides: Sequence[str]) -> bool | None:
-    if not ipset.members or len(sides) < len(ipset.dimensions):
-        return False
-    if set(ipset.dimensions) - {"ip", "net", "port"} or any(" nomatch" in member for member in ipset.members):
-        return None
-    for member in ipset.members:
-        parts = zip(ipset.dimensions, sides, member.split()[0].split(","), strict=False)
-        if all(_fits_member(packet, *part) for part in parts):
-            return True
-    return False
-
-
-def _fits_member(packet: KernelPacket, dimension: str, side: str, value: str) -> bool:
-    if dimension != "port":
-        return in_networks(packet.source if side == "src" else packet.destination, value)
-    port = packet.source_port if side == "src" else packet.port
-    return value in (str(port), f"{packet.protocol}:{port}")
-
-
-def _is_interface(name: str, pattern: str) -> bool:
-    return name.startswith(pattern[:-1]) if pattern.endswith("+") else name == pattern
-
-
-def _has_state(packet: KernelPacket, value: str) -> bool:
-    states = value.split(",")
-    return packet.state in states or (bool(packet.asked) and "DNAT" in states)
-
-
-def _has_flags(packet: KernelPacket, value: str) -> bool:
-    examined, wanted = (set(flags.split(",")) - {"NONE"} for flags in value.split())
-    opening = {"SYN", "ACK"} if packet.is_reply else {"SYN"}
-    return ({"ACK"} if packet.phase == "ack" else opening) & examined == wanted
-
-
-def _has_icmp_type(packet: KernelPacket, value: str) -> bool:
-    types = _ND_TYPES if packet.phase == "nd" else _ECHO_TYPES
-    return value.removesuffix("/0") in ("any", types[packet.family, packet.is_reply])
-
-
-def _has_original_destination(packet: KernelPacket, value: str) -> bool:
-    return in_networks(packet.asked or (packet.source if packet.is_reply else packet.destination), value)
+def _in_network(address: str, value: str) -> bool | None:
+    _, has_mask, mask = value.partition("/")
+    return None if has_mask and not mask.isdecimal() else in_networks(address, value)
 
 
 def _is_between(address: str, value: str) -> bool:
@@ -124,27 +54,123 @@ def _is_between(address: str, value: str) -> bool:
     return low <= int(ip_address(address)) <= high
 
 
-_OF_PACKET: Mapping[str, Callable[[KernelPacket, str], bool | None]] = {
-    "-s": lambda packet, value: in_networks(packet.source, value),
-    "-d": lambda packet, value: in_networks(packet.destination, value),
-    "-p": lambda packet, value: value.removeprefix("ipv6-") in (packet.protocol, "all"),
-    "-i": lambda packet, value: _is_interface(packet.in_interface, value),
-    "-o": lambda packet, value: _is_interface(packet.interface, value),
-    "-f": lambda _packet, _value: False,
-    "--src-range": lambda packet, value: _is_between(packet.source, value),
-    "--dst-range": lambda packet, value: _is_between(packet.destination, value),
-    "--sport": lambda packet, value: in_range(packet.source_port, value),
-    "--sports": lambda packet, value: in_range(packet.source_port, value),
-    "--dport": lambda packet, value: in_range(packet.port, value),
-    "--dports": lambda packet, value: in_range(packet.port, value),
-    "--ports": lambda packet, value: in_range(packet.port, value) or in_range(packet.source_port, value),
-    "--pkt-type": lambda _packet, value: value == "unicast",
-    "--hl-eq": lambda packet, value: value == "255" if packet.phase == "nd" else None,
-    "--mark": has_mark,
-    "--state": _has_state,
-    "--ctstate": _has_state,
-    "--ctorigdst": _has_original_destination,
-    "--tcp-flags": _has_flags,
-    "--icmp-type": _has_icmp_type,
-    "--icmpv6-type": _has_icmp_type,
+def _is_interface(name: str, pattern: str) -> bool:
+    return name.startswith(pattern[:-1]) if pattern.endswith("+") else name == pattern
+
+
+def _has_state(packet: KernelPacket, value: str, _context: Context) -> bool:
+    return not packet.states.isdisjoint(value.split(","))
+
+
+def _has_flags(packet: KernelPacket, value: str, _context: Context) -> bool:
+    examined, wanted = (set(flags.split(",")) - {"NONE"} for flags in value.split())
+    return packet.tcp_flags & examined == wanted
+
+
+def _has_icmp_type(packet: KernelPacket, value: str, _context: Context) -> bool:
+    return value.removesuffix("/0") in ("any", str(packet.icmp_type.number))
+
+
+def _has_original_destination(packet: KernelPacket, value: str, _context: Context) -> bool | None:
+    return _in_network(packet.original_destination, value) if packet.is_tracked else None
+
+
+def _has_either_port(packet: KernelPacket, value: str, _context: Context) -> bool | None:
+    return any_holds(in_range(port, value) for port in (packet.port, packet.source_port))
+
+
+def _has_type(address: str, value: str, context: Context) -> bool | None:
+    """For IPv6, the types do not exclude each other."""
+    known = ("LOCAL", "MULTICAST") if ":" in address else ("LOCAL", "MULTICAST", "BROADCAST", "UNICAST")
+    return context.kernel.address_type(address) == value.lower() if value in known else None
+
+
+def _is_in_set(packet: KernelPacket, value: str, context: Context) -> bool | None:
+    name, sides = value.split()
+    return context.is_member(name, context.kernel.ipsets()[name].contains(packet, sides.split(",")))
+
+
+def _is_bridged(packet: KernelPacket, _value: str, context: Context) -> bool | None:
+    return None if context.kernel.has_ports(packet.in_interface) else False
+
+
+def _has_connection_mark(options: Options, packet: KernelPacket, _context: Context) -> bool:
+    value = options["--mark"]
+    return packet.is_tracked and has_mark(packet.ct_mark, value.removeprefix("! ")) != value.startswith("! ")
+
+
+def _has_reverse_path(options: Options, packet: KernelPacket, context: Context) -> bool:
+    devices = context.reverse_devices(packet, uses_mark="--validmark" in options)
+    is_valid = bool(devices) if "--loose" in options else packet.in_interface in devices
+    return is_valid != ("--invert" in options)
+
+
+def _statistic(options: Options, packet: KernelPacket, _context: Context) -> Sequence[Effect]:
+    value = options.get("--probability") or options["--every"]
+    number = float(value.removeprefix("! "))
+    share = number if "--probability" in options else 1 / number
+    if 0 < share < 1:
+        return [Effect(packet), Effect(packet, MISS)]
+    return [Effect(packet, MISS if bool(share) == value.startswith("! ") else "")]
+
+
+_PORTS: Mapping[str, _OptionTest] = {
+    "--sport": lambda packet, value, _: in_range(packet.source_port, value),
+    "--dport": lambda packet, value, _: in_range(packet.port, value),
+}
+MATCHES: Mapping[str, Extension] = {
+    "": _each(
+        {
+            "-s": lambda packet, value, _: _in_network(packet.source, value),
+            "-d": lambda packet, value, _: _in_network(packet.destination, value),
+            "-p": lambda packet, value, _: has_protocol(packet, value),
+            "-i": lambda packet, value, _: _is_interface(packet.in_interface, value),
+            "-o": lambda packet, value, _: _is_interface(packet.interface, value),
+            "-f": lambda *_: False,
+        }
+    ),
+    "addrtype": _each(
+        {
+            "--src-type": lambda packet, value, context: _has_type(packet.source, value, context),
+            "--dst-type": lambda packet, value, context: _has_type(packet.destination, value, context),
+        }
+    ),
+    "comment": Extension(("--comment",), lambda _: action()),
+    "connmark": Extension(("--mark",), lambda options: condition(partial(_has_connection_mark, options))),
+    "conntrack": _each({"--ctstate": _has_state, "--ctorigdst": _has_original_destination}),
+    "hl": _each({"--hl-eq": lambda packet, value, _: value == "255" if packet.phase == "nd" else None}),
+    "icmp": _each({"--icmp-type": _has_icmp_type}),
+    "icmp6": _each({"--icmpv6-type": _has_icmp_type}),
+    "iprange": _each(
+        {
+            "--src-range": lambda packet, value, _: _is_between(packet.source, value),
+            "--dst-range": lambda packet, value, _: _is_between(packet.destination, value),
+        }
+    ),
+    "mark": _each({"--mark": lambda packet, value, _: has_mark(packet.mark, value)}),
+    "multiport": _each(
+        {"--sports": _PORTS["--sport"], "--dports": _PORTS["--dport"], "--ports": _has_either_port}
+    ),
+    "nfacct": Extension(("--nfacct-name",), lambda _: action()),
+    "owner": _each(
+        {
+            "--uid-owner": lambda packet, value, _: packet.owner.user.is_in(value),
+            "--gid-owner": lambda packet, value, _: packet.owner.group.is_in(value),
+        }
+    ),
+    "physdev": _each({"--physdev-is-in": _is_bridged}),
+    "pkttype": _each({"--pkt-type": lambda packet, value, _: value == "unicast"}),
+    "recent": _each(dict.fromkeys(("--set", "--name", "--mask", "--rsource"), lambda *_: True)),
+    "rpfilter": Extension(
+        ("--loose", "--validmark", "--invert"), lambda options: condition(partial(_has_reverse_path, options))
+    ),
+    "rt": Extension(("--rt-type",), lambda _: action(MISS)),  # the packet has no routing header
+    "sctp": _each(_PORTS),
+    "set": _each({"--match-set": _is_in_set}),
+    "state": _each({"--state": _has_state}),
+    "statistic": Extension(
+        ("--mode", "--probability", "--every", "--packet"), lambda options: partial(_statistic, options)
+    ),
+    "tcp": _each({**_PORTS, "--tcp-flags": _has_flags}),
+    "udp": _each(_PORTS),
 }

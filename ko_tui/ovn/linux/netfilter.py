@@ -1,159 +1,133 @@
-"""Pass a packet through a table of iptables. Where a condition is random or unknown, both ways are followed."""
+"""The tables of iptables, as iptables-save(8) prints them."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from functools import partial
-from typing import NamedTuple
+from collections.abc import Iterator, Sequence
 
-from msgspec.structs import replace
+from ko_tui.ovn.addresses import parse_address
+from ko_tui.ovn.linux.matches import match_statement
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.linux.rules import DROPS, BaseChain, Context, Rule, Statement, action
+from ko_tui.ovn.linux.targets import target_statement
+from ko_tui.ovn.linux.traversal import Traversal, Way
+from ko_tui.ovn.output.nat_rules import NatRule, read_rules
+from ko_tui.util.regex import regex
 
-from ko_tui.ovn.linux.matches import Lookups, condition_holds
-from ko_tui.ovn.linux.packet import KernelPacket, split_mark
-from ko_tui.ovn.output.nat_rules import MAX_JUMPS, NatRule, read_rules
-
-DROPS = ("DROP", "REJECT")
 TRANSLATIONS = ("DNAT", "SNAT", "MASQUERADE")
-_RANDOM = {"--probability", "--every", "--rcheck"}  # the last is the session affinity of kube-proxy
-_WITHOUT_EFFECT = {
-    "",
-    "LOG",
-    "NFLOG",
-    "TRACE",
-    "AUDIT",
-    "CHECKSUM",
-    "CLASSIFY",
-    "CONNMARK",
-    "CT",
-    "DSCP",
-    "TOS",
-    "TCPMSS",
-    "SET",
-    "TEE",
-}
 _UNREADABLE = "' is incompatible"  # iptables-nft-save, on a table with rules that nft(8) has added
-
-Chains = Callable[[str], Sequence[NatRule] | None]
-"""Returns the rules of a chain; None if there is no such chain."""
+_PRIORITIES = {"raw": -300, "mangle": -150, "filter": 0}
+_NAT_PRIORITIES = {"PREROUTING": -100, "OUTPUT": -100, "INPUT": 100, "POSTROUTING": 100}
+_QUOTED = r'"(?:[^"\\]|\\.)*"'
+# The first word of a text may look like an option.
+_OPTION = regex(rf" (! )?(--?[\w-]+)((?:(?:(?<=comment)|(?<=prefix)) -\S*)?(?: +(?:{_QUOTED}|[^\s!-]\S*))*)")
+_ONE_DESTINATION = regex(r"(?:\S+ )?-A \S+ -d ([\d.]+(?=/32 )|[\da-f:]+(?=/128 ))")
 
 
 class Table:
-    """A table as iptables-save(8) prints it. A chain is parsed when it is used: kube-proxy has many thousands."""
+    """A table of one variant. A chain is parsed when it is used: kube-proxy has many thousands."""
 
-    def __init__(self, name: str, *, is_readable: bool = True) -> None:
+    def __init__(self, name: str, *, is_readable: bool = True, is_legacy: bool = False) -> None:
         self.name = name
         self.is_readable = is_readable
+        self.is_legacy = is_legacy
         self.policies: dict[str, str] = {}
         self.lines: dict[str, list[str]] = {}
 
     def chain(self, name: str) -> Sequence[NatRule] | None:
-        """Return the rules of a chain; None if the table does not have it."""
+        """Return the rules of a chain with their options; None if the table does not have it."""
         return read_rules("\n".join(self.lines.get(name, ()))) if name in self.policies else None
+
+    def rules(self, chain: str, destination: str) -> Sequence[Rule] | None:
+        """Return the rules of a chain, without those for another address; None if there is no such chain."""
+        if chain not in self.policies:
+            return None
+        address = str(parse_address(destination))
+        return [
+            parse_rule(self.name, line)
+            for line in self.lines.get(chain, ())
+            if not (only := _ONE_DESTINATION.match(line)) or only[1] == address
+        ]
+
+    def base_chains(self) -> Iterator[BaseChain]:
+        """Yield the built-in chains."""
+        kind = {"nat": "nat", "mangle": "route"}.get(self.name, "filter")
+        for hook in (*_NAT_PRIORITIES, "FORWARD"):
+            policy = self.policies.get(hook, "-")
+            if policy != "-":
+                drop = Rule(self.name, hook, f"-P {hook} {policy}") if policy in DROPS else None
+                yield BaseChain(hook, self.rules, hook, self._priority(hook), kind, drop)
 
     def unused_chains(self) -> set[str]:
         """Return the chains with rules that no rule jumps to. That includes the built-in ones."""
         return self.lines.keys() - {line.split()[-1] for lines in self.lines.values() for line in lines}
 
+    def _priority(self, hook: str) -> int:
+        if self.name == "security":
+            return 50 if self.is_legacy else 150
+        return _NAT_PRIORITIES.get(hook, 0) if self.name == "nat" else _PRIORITIES[self.name]
+
 
 def parse_tables(text: str) -> list[Table]:
     """Return the tables in the output of iptables-save. With both variants of iptables, a name can occur twice."""
     tables: list[Table] = []
+    is_legacy = False
     for line in text.splitlines():
-        if line.startswith("*"):
-            tables.append(Table(line[1:]))
-        elif line.startswith("# Table `") and (_UNREADABLE in line or "incompatible base-chains" in line):
-            tables.append(Table(line.split()[2].strip("`'"), is_readable=False))
+        if tables and line.startswith(("-A ", "[")):
+            tables[-1].lines.setdefault(line.partition("-A ")[2].partition(" ")[0], []).append(line)
         elif tables and line.startswith(":"):
             chain, policy, *_ = line[1:].split()
             tables[-1].policies[chain] = policy
-        elif tables and line.startswith(("-A ", "[")):
-            tables[-1].lines.setdefault(line.partition("-A ")[2].partition(" ")[0], []).append(line)
+        elif line.startswith("*"):
+            tables.append(Table(line[1:], is_legacy=is_legacy))
+        elif line.startswith("# Generated by "):
+            is_legacy = "nf_tables" not in line and "-nft-" not in line
+        elif line.startswith("# Table `") and (_UNREADABLE in line or "incompatible base-chains" in line):
+            tables.append(Table(line.split()[2].strip("`'"), is_readable=False))
     return tables
 
 
-class Decision(NamedTuple):
-    """A packet with its marks, and the rule that ends its way through a table. Without a rule, it is accepted."""
-
-    packet: KernelPacket
-    rule: NatRule | None = None
-
-    @property
-    def target(self) -> str:
-        return self.rule.target if self.rule else "ACCEPT"
-
-
-class Traversal:
-    """The way of one packet through a table. ``undecided`` collects the rules with a condition that is not known."""
-
-    def __init__(self, chains: Chains, lookups: Lookups | None = None) -> None:
-        self._chains = chains
-        self._lookups = lookups
-        self._decisions: list[Decision] = []
-        self.undecided: list[NatRule] = []
-        self.notrack_rules: list[NatRule] = []
-
-    def run(self, hook: str, packet: KernelPacket, policy: str = "ACCEPT") -> list[Decision]:
-        """Return the distinct results of a built-in chain, in the order of their rules."""
-        default = NatRule(hook, {}, policy, text=f"-P {hook} {policy}") if policy in DROPS else None
-        for passed in self._pass_chain(self._chains(hook) or (), packet, MAX_JUMPS):
-            self._decisions.append(Decision(passed, default))
-        distinct = {
-            (decision.target, decision.packet, decision.rule and decision.rule.to): decision
-            for decision in self._decisions
-        }
-        return list(distinct.values())
-
-    def _pass_chain(self, rules: Sequence[NatRule], packet: KernelPacket, jumps: int) -> list[KernelPacket]:
-        """Return the forms in which a packet returns from a chain."""
-        current = [packet]
-        returned: list[KernelPacket] = []
-        for rule in rules:
-            following: list[KernelPacket] = []
-            for candidate in current:
-                matches = self._matches(rule, candidate)
-                if not matches:
-                    following.append(candidate)
-                if matches is not False:
-                    leaves_chain = rule.target == "RETURN" or rule.is_goto
-                    (returned if leaves_chain else following).extend(self._apply(rule, candidate, jumps))
-            current = list(dict.fromkeys(following))
-        return [*returned, *current]
-
-    def _matches(self, rule: NatRule, packet: KernelPacket) -> bool | None:
-        if rule.target in _WITHOUT_EFFECT and "--notrack" not in rule.matches:
-            return False
-        unknown = set()
-        for option, value in rule.conditions():
-            holds = condition_holds(option, value, packet, self._lookups)
-            if holds is False:
-                return False
-            if holds is None:
-                unknown.add(option)
-        if unknown - _RANDOM or ("--rcheck" in unknown and not rule.chain.startswith("KUBE-")):
-            self.undecided.append(rule)
-        return None if unknown else True
-
-    def _apply(self, rule: NatRule, packet: KernelPacket, jumps: int) -> Iterator[KernelPacket]:
-        """Yield the packet if it continues after a rule, and otherwise record the decision."""
-        if rule.target == "RETURN":
-            yield packet
-        elif rule.target == "MARK":
-            value, mask = split_mark(rule.matches.get("--set-xmark", "0/0"))
-            yield replace(packet, mark=packet.mark & ~mask ^ value)
-        elif rule.target in ("NOTRACK", "CT"):
-            self.notrack_rules.append(rule)
-            yield replace(packet, state="UNTRACKED")
-        elif jumps and (rules := self._chains(rule.target)) is not None:
-            yield from self._pass_chain(rules, packet, jumps - 1)
+def split_extensions(words: str) -> list[tuple[str, str, dict[str, str]]]:
+    """Return the parts of a rule: ``-m``, ``-j`` or ``-g``, the name after it, and its options."""
+    parts: list[tuple[str, str, dict[str, str]]] = [("-m", "", {})]
+    for negated, option, value in _OPTION.findall(f" {words}"):
+        if option in ("-m", "-j", "-g"):
+            parts.append((option, value.strip(), {}))
         else:
-            self._decisions.append(Decision(packet, None if rule.target == "ACCEPT" else rule))
+            parts[-1][2][option] = negated + value.strip()
+    return parts
+
+
+def parse_rule(table: str, line: str) -> Rule:
+    """Return the rule in a line of iptables-save."""
+    counters, _, rest = line.partition("-A ")
+    chain, _, words = rest.partition(" ")
+    packets = counters.lstrip("[").partition(":")[0]
+    statements = [_statement(*part) for part in split_extensions(words)]
+    return Rule(table, chain, f"-A {rest}", statements, int(packets) if packets.isdecimal() else 0)
+
+
+def _statement(kind: str, name: str, options: dict[str, str]) -> Statement:
+    if kind == "-g":
+        return action("GOTO", name)
+    return match_statement(name, options) if kind == "-m" else target_statement(name, options)
 
 
 def translating_rule(rules: Sequence[NatRule], hook: str, packet: KernelPacket) -> NatRule | None:
     """Return the rule that translates a packet; None for none. A rule with an unknown condition does not match."""
-    decision = Traversal(partial(_chain_in, rules)).run(hook, packet)[-1]
-    return decision.rule if decision.target in TRANSLATIONS else None
+    lines = [_saved_form(rule) for rule in rules]
+
+    def chain(name: str, _destination: str) -> Sequence[Rule]:
+        return [parse_rule("nat", line) for line in lines if line.startswith(f"-A {name} ")]
+
+    ways = Traversal(Context()).run(BaseChain(hook, chain), [Way(packet)])
+    last = min(reversed(ways), key=lambda way: bool(way.doubt))
+    found = rules[lines.index(last.rule.text)] if last.rule else None
+    return found if found and found.target in TRANSLATIONS else None
 
 
-def _chain_in(rules: Sequence[NatRule], name: str) -> Sequence[NatRule] | None:
-    return None if name in (*TRANSLATIONS, "ACCEPT") else [rule for rule in rules if rule.chain == name]
+def _saved_form(rule: NatRule) -> str:
+    """Return the text of a rule. One that stands for an object has only addresses, a protocol and a port."""
+    options = " ".join(f"{option} {value}" for option, value in sorted(rule.matches.items(), reverse=True))
+    return (
+        rule.text or f"-A {rule.chain} {options.replace('--dport', '-m multiport --dports')} -j {rule.target}"
+    )

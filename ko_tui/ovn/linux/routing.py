@@ -1,32 +1,39 @@
-"""Look up the route of a packet in the rules and tables that ip(8) prints. Sources: ip-rule(8), ip-route(8)."""
+"""Look up the route of a packet in the rules and tables that ip(8) prints. Sources: ip-rule(8), ip-route(8).
+
+Only the listed selectors and attributes are evaluated. A route that depends on any other is unknown.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from itertools import pairwise
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import pairwise, zip_longest
 from typing import NamedTuple
 
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.linux.packet import KernelPacket, has_mark, in_range
+from ko_tui.ovn.linux.logic import all_hold, negate
+from ko_tui.ovn.linux.packet import KernelPacket, has_mark, has_protocol, in_range
 
 _REJECTIONS = ("unreachable", "blackhole", "prohibit")
 _TYPES = (*_REJECTIONS, "local", "broadcast", "multicast", "anycast", "throw")
 _RULE_FLAGS = (*_REJECTIONS, "not", "nop", "[detached]", "[unresolved]")
-_RULE_ACTIONS = ("lookup", "goto", "proto", "suppress_prefixlength", "realms")
-_PROTOCOL_NUMBERS = {"1": "icmp", "58": "icmp", "ipv6-icmp": "icmp", "6": "tcp", "17": "udp", "132": "sctp"}
-_SELECTORS: Mapping[str, Callable[[KernelPacket, str], bool]] = {
+RULE_ACTIONS = ("lookup", "goto", "proto", "suppress_prefixlength", "realms")
+SELECTORS: Mapping[str, Callable[[KernelPacket, str], bool | None]] = {
     "from": lambda packet, value: value == "all" or in_networks(packet.source, value),
     "to": lambda packet, value: in_networks(packet.destination, value),
     "iif": lambda packet, value: value == (packet.in_interface or "lo"),
     "oif": lambda _packet, _value: False,  # only for a socket that is bound to a device
-    "tos": lambda _packet, _value: False,
-    "fwmark": has_mark,
-    "ipproto": lambda packet, value: (
-        _PROTOCOL_NUMBERS.get(value.removeprefix("ipproto-"), value) == packet.protocol
-    ),
+    "fwmark": lambda packet, value: has_mark(packet.mark, value),
+    "ipproto": lambda packet, value: has_protocol(packet, value.removeprefix("ipproto-")),
     "sport": lambda packet, value: in_range(packet.source_port, value),
     "dport": lambda packet, value: in_range(packet.port, value),
+    "uidrange": lambda packet, value: packet.owner.user.is_in(value),
 }
+ROUTE_ATTRIBUTES = (
+    *("via", "dev", "src", "table", "metric", "proto", "scope", "pref", "expires", "error", "weight", "nhid"),
+    *("mtu", "advmss", "initcwnd", "initrwnd", "hoplimit"),
+)
+_ROUTE_FLAGS = ("inet", "inet6", "nexthop", "onlink", "linkdown", "lock")
+_MIN_HOP_LIMIT = 16
 
 
 class Route(NamedTuple):
@@ -52,6 +59,15 @@ class Route(NamedTuple):
         return self.type in ("unicast", "local")
 
     @property
+    def rejects(self) -> bool:
+        return self.type in (*_REJECTIONS, "none")
+
+    @property
+    def result(self) -> tuple[object, ...]:
+        """What it does with a packet."""
+        return () if self.rejects else (self.type, self.devices, self.gateway, self.source)
+
+    @property
     def description(self) -> str:
         """The rule and the route as ip(8) prints them."""
         return "; ".join(filter(None, (self.rule and f"ip rule {self.rule}", self.text)))
@@ -64,22 +80,28 @@ def parse_routes(text: str, family: int) -> list[Route]:
 
 
 def _parse_route(words: Sequence[str], family: int) -> Route:
-    kind, network = words[:2] if words[0] in _TYPES else ("unicast", words[0])
+    kind, network, *attributes = words if words[0] in _TYPES else ("unicast", *words)
     if network == "default":
         network = "::/0" if family == 6 else "0.0.0.0/0"
-    pairs = list(pairwise(word for word in words if word not in ("inet", "inet6")))
+    pairs = _pairs(attributes, _ROUTE_FLAGS)
     values = dict(reversed(pairs))
+    may_expire = int(values.get("hoplimit", _MIN_HOP_LIMIT)) < _MIN_HOP_LIMIT
     return Route(
-        "unknown" if values.keys() & {"encap", "from", "tos"} else kind,
+        "unknown" if may_expire or values.keys() - ROUTE_ATTRIBUTES else kind,
         network,
         device=values.get("dev", ""),
         gateway=values.get("via", ""),
         source=values.get("src", ""),
-        table=values.get("table", "main"),
+        table=dict(pairwise(words)).get("table", "main"),
         metric=int(values.get("metric", 0)),
         text=" ".join(words),
         devices=tuple(value for name, value in pairs if name == "dev"),
     )
+
+
+def _pairs(words: Sequence[str], flags: Sequence[str]) -> list[tuple[str, str]]:
+    paired = [word for word in words if word not in flags]
+    return list(zip_longest(paired[::2], paired[1::2], fillvalue=""))
 
 
 def best_route(routes: Sequence[Route], table: str, address: str) -> Route | None:
@@ -90,32 +112,48 @@ def best_route(routes: Sequence[Route], table: str, address: str) -> Route | Non
 
 def find_route(rules: str, routes: Sequence[Route], packet: KernelPacket) -> Route:
     """Return the route of a packet. ``rules`` is the output of ``ip rule show``."""
+    lines = list(filter(None, map(str.split, rules.splitlines())))
+    *guesses, (route, _) = _possible_routes(lines, routes, packet)
+    for guess, rule in guesses:
+        if guess.result != route.result:
+            return Route("unknown", rule=rule)
+    for variant, doubt in packet.variants()[1:]:
+        other = find_route(rules, routes, variant)
+        if other.result != route.result:
+            return Route("unknown", text=doubt, rule=other.rule or route.rule)
+    return route
+
+
+def _possible_routes(
+    rules: Sequence[Sequence[str]], routes: Sequence[Route], packet: KernelPacket
+) -> Iterator[tuple[Route, str]]:
+    """Yield the route and the text of each rule that may select a packet, up to the first that does."""
     first_priority = 0
-    for words in map(str.split, rules.splitlines()):
-        if not words or int(words[0].rstrip(":")) < first_priority:
+    for words in rules:
+        values = dict(_pairs(words[1:], _RULE_FLAGS))
+        selects = negate(_selects(values, packet), "not" in words)
+        if selects is False or int(words[0].rstrip(":")) < first_priority or "[unresolved]" in words:
             continue
-        paired = [word for word in words[1:] if word not in _RULE_FLAGS]
-        values = dict(zip(paired[::2], paired[1::2], strict=False))
-        selects = _selects(values, packet)
-        if selects is ("not" in words):
-            continue
-        route = _route_by_rule(words, values, routes, packet.destination)
-        if selects is None and (route or "goto" in values):
-            return Route("unknown", rule=" ".join(words))
-        if route:
-            return route
-        if "[unresolved]" not in words:
+        if route := _route_by_rule(words, values, routes, packet.destination):
+            yield route, " ".join(words)
+            if selects:
+                return
+        elif selects:
             first_priority = int(values.get("goto", 0))
-    return Route("none")
+        elif "lookup" not in values:
+            yield Route("unknown"), " ".join(words)
+    yield Route("none"), ""
 
 
 def _selects(values: Mapping[str, str], packet: KernelPacket) -> bool | None:
     try:
-        if not all(_SELECTORS[name](packet, value) for name, value in values.items() if name in _SELECTORS):
-            return False
+        return all_hold(
+            SELECTORS[name](packet, value) if name in SELECTORS else None
+            for name, value in values.items()
+            if name not in RULE_ACTIONS
+        )
     except ValueError:
         return None
-    return None if values.keys() - {*_SELECTORS, *_RULE_ACTIONS} else True
 
 
 def _route_by_rule(

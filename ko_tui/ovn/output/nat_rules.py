@@ -5,18 +5,15 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import dropwhile
 from typing import Any
 
 from msgspec import Struct
 
 from ko_tui.util.regex import regex
 
-MAX_JUMPS = 20
 _RULE = regex(r"^ *(?:\[(?P<packets>\d+):\d+\] )?-A (?P<chain>\S+)(?P<words> .*)$")
 _OPTION = regex(r' (! )?(--?[\w-]+)((?: (?:"(?:[^"\\]|\\.)*"|[^\s!-]\S*))*)')
 _IGNORED = {"-m", "--comment", "--random-fully", "--random", "--persistent"}  # These are not conditions.
-_MODULES_AS_CONDITIONS = {("-m", "socket"), ("-m", "rpfilter"), ("-m", "connmark")}  # no option shows them
 
 
 class NatRule(Struct, frozen=True):
@@ -30,15 +27,7 @@ class NatRule(Struct, frozen=True):
     target: str
     to: tuple[str, ...] = ()
     packets: int = 0
-    arguments: tuple[str, ...] = ()  # the options in ``matches`` that belong to the target
-    is_goto: bool = False
     text: str = ""
-
-    def conditions(self) -> Iterator[tuple[str, str]]:
-        """Yield the option and the value of each condition."""
-        for option, values in self.matches.items():
-            if option not in self.arguments:
-                yield from ((option, value) for value in values.split(", "))
 
 
 def read_rules(text: str) -> list[NatRule]:
@@ -49,10 +38,9 @@ def read_rules(text: str) -> list[NatRule]:
 def _saved_rule(line: re.Match[str]) -> NatRule:
     matches: dict[str, str] = {}
     for negated, option, value in _OPTION.findall(line["words"].replace("  ", " ")):
-        if option not in _IGNORED or (option, value.strip()) in _MODULES_AS_CONDITIONS:
+        if option not in _IGNORED:
             before = f"{matches[option]}, " if option in matches else ""
             matches[option] = before + negated + value.strip()
-    arguments = tuple(dropwhile(lambda option: option not in ("-j", "-g"), matches))
     target = matches.pop("-j", "") or matches.pop("-g", "")
     to = matches.pop("--to-source", "") or matches.pop("--to-destination", "")
     return NatRule(
@@ -61,8 +49,6 @@ def _saved_rule(line: re.Match[str]) -> NatRule:
         target,
         (to,) if to else (),
         int(line["packets"] or 0),
-        arguments=arguments[1:],
-        is_goto="-g" in arguments,
         text=f"-A {line['chain']}{line['words']}",
     )
 

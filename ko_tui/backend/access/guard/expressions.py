@@ -60,6 +60,11 @@ def _select_query() -> str:
     return _call("ovsdb-client", tables.OPTIONS["timeout"], "query", tables.OVSDB_SERVER, transaction)
 
 
+def nft_listing_expression() -> str:
+    """Return the expression for the only command that runs in the pod of kube-proxy."""
+    return f"^{_words(tables.FixedCommand(tables.NFT_LISTING))}$"
+
+
 def _ctl(tool: str) -> str:
     """Return the expression for ovn-nbctl or a similar tool: commands with their options, chained by ``--``."""
     return f"{tool}{_ctl_command(tool, is_first=True)}({_SEP}--{_ctl_command(tool, is_first=False)})*"

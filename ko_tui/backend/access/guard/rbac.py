@@ -13,7 +13,12 @@ from typing import Literal
 import yaml
 
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT
-from ko_tui.backend.access.guard.expressions import ArgvPattern, capture_pattern, read_only_patterns
+from ko_tui.backend.access.guard.expressions import (
+    ArgvPattern,
+    capture_pattern,
+    nft_listing_expression,
+    read_only_patterns,
+)
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import JsonObject
 from ko_tui.util.files import fill_manifests
@@ -22,6 +27,7 @@ Profile = Literal["read-only", "capture", "operator"]
 PROFILES: tuple[Profile, ...] = ("read-only", "capture", "operator")
 # Kinds of kubeovn.io that ko-tui shows in addition to KINDS.
 OTHER_KINDS = ("dnsnameresolvers",)
+_PROXY_NAMESPACE = "kube-system"
 
 
 def rbac_yaml(
@@ -67,12 +73,26 @@ def rbac_objects(
     )
     if central_namespace not in ("", namespace):
         roles += [central_role, central_binding]
+    for_proxy = [] if _PROXY_NAMESPACE in (namespace, central_namespace) else _proxy_objects(profile, group)
     if profile != "operator":
-        return [*roles, policy, policy_binding]
+        return [*roles, policy, policy_binding, *for_proxy]
     namespaced_role = next(role for role in roles if role["kind"] == "Role")
     namespaced_role["rules"] += operator_rules
     central_role["rules"] += central_operator_rules
-    return roles
+    return roles + for_proxy
+
+
+def _proxy_objects(profile: Profile, group: str) -> list[JsonObject]:
+    """Return a Role for exec in the namespace of kube-proxy, after a policy that limits it to listing nftables."""
+    return fill_manifests(
+        Path(__file__).with_name("rbac_proxy.yaml"),
+        name=f"ko-tui-{profile}-nft",
+        namespace=_PROXY_NAMESPACE,
+        group=group,
+        is_member=f"{cel_string(group)} in request.userInfo.groups",
+        is_in_namespace=f"request.namespace == {cel_string(_PROXY_NAMESPACE)}",
+        is_listing=rf"object.command.join('\x1f').matches({cel_string(nft_listing_expression())})",
+    )
 
 
 def _cel_test(pattern: ArgvPattern) -> str:

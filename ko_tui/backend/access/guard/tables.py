@@ -109,14 +109,22 @@ ALL_FLOWS = "cookie=0/0"
 OWN_FLOWS = "cookie=0/-1"  # flows of ovn-controller that have no logical flow
 _SELECTOR = rf"({ALL_FLOWS}|{OWN_FLOWS}|table=\d{{1,3}}|(reg0|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}})"
 
-# The image has no nft. This sends the kernel the request of "nft list tables" (NFT_MSG_GETTABLE, as a dump, on a socket
-# of NETLINK_NETFILTER), and prints the reply in hex.
+# The image has no nft. This requests two kinds of dumps on a socket of NETLINK_NETFILTER, and prints them in hex.
+# The first line is the reply to NFT_MSG_GETTABLE (1). Then, for IPv4, IPv6 and each table in the argument, a line has
+# the distinct expressions of NFT_MSG_GETRULE (7) that load a field or search a set: ovn/linux/netlink.py reads them.
 LIST_NFT_TABLES = (
     "python3",
     "-ISc",
-    "import _socket as s; n = s.socket(s.AF_NETLINK, s.SOCK_RAW, 12); "
-    "n.send(bytes([20, 0, 0, 0, 1, 10, 1, 3]) + bytes(12)); print(n.recv(32768).hex())",
+    "import _socket, re, struct, sys; s = _socket.socket(16, 3, 12); s.setblocking(0); "
+    'f = open(s.fileno(), "rb", 0); dump = lambda kind, ip, name: '
+    's.send(struct.pack("IHH8xB3xHH12s", 36, 2560 + kind, 769, ip, 16, 1, name.encode())) '
+    "and iter(lambda: f.read(65536), None); "
+    'print(b"".join(dump(1, 0, "x")).hex()); '
+    "[print(ip, name, *{load.hex() for part in dump(7, ip, name) "
+    r'for load in re.findall(rb"(?s)\x01\0(?=(payload\0.{68}|meta\0.{55}|lookup\0))", part)}) '
+    'for ip in (2, 10) for name in sys.argv[1].split(",")]',
 )
+NFT_LISTING = ("nft", "-j", "list", "table", "ip6?|inet|arp|bridge|netdev", "[A-Za-z_][A-Za-z0-9_.-]*")
 NETNS_OPTION = r"--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*"  # of nsenter
 
 
@@ -141,8 +149,9 @@ def _read_fixed(words: str | list[str], **flags: bool) -> FixedCommand:
     return FixedCommand(tuple(words.split() if isinstance(words, str) else words), **flags)
 
 
-_LIST_NFT_TABLES = FixedCommand(tuple(map(re.escape, LIST_NFT_TABLES)), in_pods=True)
+_LIST_NFT_TABLES = FixedCommand((*map(re.escape, LIST_NFT_TABLES), "[a-z,]{3,30}"), in_pods=True)
 FIXED = (
+    FixedCommand(NFT_LISTING, in_pods=True),
     _LIST_NFT_TABLES,
     *(_read_fixed(**row) for row in _ALLOWED["fixed"]),
     FixedCommand((*map(re.escape, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}")),

@@ -22,8 +22,13 @@ class EnvironmentVariable(Part, frozen=True):
     value: str = ""
 
 
+class SecurityContext(Part, frozen=True):
+    run_as_user: int | None = None
+    run_as_group: int | None = None
+
+
 class Container(Part, frozen=True):
-    """A container. That of a listed or saved pod has no ``command``, ``args`` or ``env``."""
+    """A container. That of a listed or saved pod has no ``command``, ``args``, ``env`` or ``security_context``."""
 
     name: str = ""
     image: str = ""
@@ -32,6 +37,7 @@ class Container(Part, frozen=True):
     command: list[str] | None = None
     args: list[str] | None = None
     env: list[EnvironmentVariable] = []
+    security_context: SecurityContext | None = None
 
 
 class ContainerState(Part, frozen=True):

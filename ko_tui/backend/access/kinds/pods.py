@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import NO_NEW_PODS, Part, ReferenceField, TypedObject
-from ko_tui.backend.access.kinds.containers import Container, ContainerPort, ContainerStatus
+from ko_tui.backend.access.kinds.containers import Container, ContainerPort, ContainerStatus, SecurityContext
 from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS, VMIS
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import canonical_text
@@ -45,6 +45,11 @@ class PodStatus(Part, frozen=True):
 class _Containers(Part, frozen=True):
     containers: list[Container] = []
     init_containers: list[Container] = []
+
+
+class _Users(Part, frozen=True):
+    security_context: SecurityContext | None = None
+    host_users: bool = True
 
 
 class _ContainerStatuses(Part, frozen=True):
@@ -138,6 +143,18 @@ class Pod(TypedObject, frozen=True):
         """The init containers that keep running."""
         containers = self._decode(self.raw.spec, _Containers).init_containers
         return [container for container in containers if container.restart_policy == "Always"]
+
+    def ids_of(self, container: Container) -> tuple[int | None, int | None]:
+        """Return the user and the group of a container on its node; None for one that the spec does not give."""
+        users = self._decode(self.raw.spec, _Users)
+        if not users.host_users:
+            return None, None
+        own = container.security_context or SecurityContext()
+        shared = users.security_context or SecurityContext()
+        return (
+            shared.run_as_user if own.run_as_user is None else own.run_as_user,
+            shared.run_as_group if own.run_as_group is None else own.run_as_group,
+        )
 
     @property
     def images(self) -> list[str]:

@@ -27,11 +27,13 @@ from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import split_addresses
+from ko_tui.ovn.linux.packet import OwnerId, SocketOwner
 
 T = TypeVar("T")
 
 INSIDE_PODS = N_("addresses inside pods")
 _OUTSIDE = {4: "192.0.2.1", 6: "2001:db8::1"}  # only looked up: no packet is sent
+_DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 _ROUTE_ANNOTATIONS = (".kubernetes.io/default_route", ".kubernetes.io/routes")
 
 
@@ -85,6 +87,30 @@ def assigned_addresses(model: Model, nic: Endpoint) -> Sequence[str]:
     """Return the addresses that the annotations of its pod give a NIC now."""
     pod = _whole_pod(model, nic)
     return split_addresses(pod.ovn_annotation("ip_address", nic.provider)) if pod else ()
+
+
+def client_owner(model: Model, nic: Endpoint) -> SocketOwner:
+    """Return the user and the group with which the application of a pod connects."""
+    pod = _whole_pod(model, nic)
+    return application_owner(pod) if pod and pod.containers else SocketOwner()
+
+
+def application_owner(pod: Pod) -> SocketOwner:
+    """Return the IDs of the default container. One that it has from its image is taken to be no other container's.
+
+    A first container with a user of its own may be an injected proxy. Then any container may be the application.
+    """
+    first = pod.containers[0]
+    named = [
+        container for container in pod.containers if container.name == pod.annotations.get(_DEFAULT_CONTAINER)
+    ]
+    has_own_user = first.security_context and first.security_context.run_as_user is not None
+    applications = named or (pod.containers if has_own_user else [first])
+    own = zip(*map(pod.ids_of, applications), strict=True)
+    declared = zip(*map(pod.ids_of, (*pod.containers, *pod.sidecars)), strict=True)
+    return SocketOwner(
+        *(OwnerId(frozenset(ids), frozenset(others) - {0}) for ids, others in zip(own, declared, strict=True))
+    )
 
 
 @fact("Pod")

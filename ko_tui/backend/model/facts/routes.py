@@ -54,6 +54,7 @@ class Link(NamedTuple):
     master: str = ""
     mac: str = ""
     uses_arp: bool = True
+    has_xdp: bool = False
 
 
 def parse_links(text: str) -> list[Link]:
@@ -78,6 +79,7 @@ def parse_links(text: str) -> list[Link]:
                     master,
                     mac,
                     "NOARP" not in line,
+                    f" mtu {mtu} xdp" in line,
                 )
             )
     return links

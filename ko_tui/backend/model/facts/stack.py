@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
+from ipaddress import ip_address
 from typing import TypeVar
 
 from msgspec import Struct
@@ -11,24 +12,32 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
 from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, IPTABLES_TABLES, NO_NFTABLES, read_iptables
+from ko_tui.backend.model.facts.nftables import KUBE_PROXY, nft_listing
+from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.facts.pods import netns_output
-from ko_tui.backend.model.facts.routes import Link, parse_links
+from ko_tui.backend.model.facts.routes import KernelRoute, Link, in_netns, parse_links, route_to
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.i18n import tr
 from ko_tui.ovn.linux import listings
-from ko_tui.ovn.linux.matches import IpSet, parse_ipsets
+from ko_tui.ovn.linux.ipsets import IpSet, parse_ipsets
 from ko_tui.ovn.linux.netfilter import Table, parse_tables
+from ko_tui.ovn.linux.netlink import ListedTable, parse_nft_tables
+from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route, best_route, find_route, parse_routes
+from ko_tui.ovn.linux.rules import BaseChain
 from ko_tui.util.last_parsed import LastParsed
 
 T = TypeVar("T")
 
+NO_FORWARDING = "kernel.no_forwarding"  # the key of that fault in all commands
 IGNORE_PINGS = {4: "net.ipv4.icmp_echo_ignore_all", 6: "net.ipv6.icmp.echo_ignore_all"}
 _IPVS_DEVICE = "kube-ipvs0"  # without it, ipvsadm would only load its kernel module
+_WITHOUT_NAT = (*FILTERING_TABLES, "security")
 _NO_XFRM = "Cannot open netlink socket"
+_VRF_RULE = "lookup [l3mdev-table]"
 _PARSE_ROUTES = {family: partial(parse_routes, family=family) for family in (4, 6)}
 _OUTPUTS = LastParsed(max_sources=128)
 
@@ -53,12 +62,33 @@ class Stack(Struct, frozen=True):
 
     def route(self, packet: KernelPacket) -> Route:
         """Return the route that the rules and tables select for a packet."""
-        return find_route(self._routing_rules(), self.routes(), packet)
+        rules = self.routing_rules()
+        if _VRF_RULE in rules and any(
+            link.name == packet.in_interface and link.master for link in self.links()
+        ):
+            return Route("unknown", rule=_VRF_RULE)
+        return find_route(rules, self.routes(), packet)
+
+    def route_now(self, target: str, source: str = "", udp_port: int = 0) -> KernelRoute:
+        """Return the kernel's own lookup, which has the MTU that it has learned. Raises ClusterError."""
+        cluster = self.model.cluster
+        return route_to(
+            cluster, cluster.cni(self.node), target, source=source, udp_port=udp_port, netns=self.netns
+        )
 
     def is_local(self, address: str) -> bool:
         """Return whether packets for an address stay in this stack."""
-        route = best_route(self.routes(), "local", address)
-        return route is not None and route.type == "local"
+        return self.address_type(address) == "local"
+
+    def address_type(self, address: str) -> str:
+        """Return ``local``, ``broadcast``, ``anycast``, ``multicast`` or ``unicast``."""
+        if route := best_route(self.routes(), "local", address):
+            return route.type
+        return "multicast" if address and ip_address(address).is_multicast else "unicast"
+
+    def has_ports(self, device: str) -> bool:
+        """Return whether a device is the master of others, as a bridge of Linux is."""
+        return bool(device) and any(link.master == device for link in self.links())
 
     def neighbour(self, address: str, device: str) -> listings.Neighbour:
         """Return the ARP or NDP entry of an address."""
@@ -68,9 +98,29 @@ class Stack(Struct, frozen=True):
         """Return ``forwarding`` and ``rp_filter`` of each device, and of ``all``."""
         return self._read(listings.parse_netconf, "ip", f"-{self.family}", "netconf")
 
+    def forwards(self, device: str = "all") -> bool:
+        """Return whether packets that arrive on a device are forwarded."""
+        return self.device_settings().get(self._forwarding_scope(device), {}).get("forwarding") != "off"
+
+    def forwarding_setting(self, device: str = "all") -> str:
+        """Return the setting behind :meth:`forwards`, as sysctl(8) names it."""
+        return f"net.ipv{self.family}.conf.{self._forwarding_scope(device).replace('.', '/')}.forwarding"
+
+    def _forwarding_scope(self, device: str) -> str:
+        """Only IPv4 decides by device."""
+        return device if self.family == 4 and device in self.device_settings() else "all"
+
     def ignores_pings(self) -> bool:
         """Return whether echo requests get no reply."""
         return bool(self._read(int, "cat", f"/proc/sys/{IGNORE_PINGS[self.family].replace('.', '/')}"))
+
+    def is_enabled(self, setting: str) -> bool:
+        """Return a setting below /proc/sys/net that is off by default."""
+        return bool(read_if_available(0, self._read, int, "cat", f"/proc/sys/net/{setting}"))
+
+    def is_enabled_on(self, device: str, setting: str) -> bool:
+        """Return whether a setting of IPv4 is on for a device, or for all."""
+        return any(self.is_enabled(f"ipv4/conf/{name}/{setting}") for name in ("all", device))
 
     def default_ttl(self) -> int:
         """Return the TTL with which IPv4 packets start."""
@@ -96,20 +146,25 @@ class Stack(Struct, frozen=True):
         """Return the sets that iptables rules can refer to."""
         return self._read(parse_ipsets, "ipset", "save")
 
-    def nft_tables(self) -> Sequence[str]:
-        """Return the tables of nftables that iptables does not show. The image has no nft to list their rules."""
-        try:
-            tables = self._read(listings.parse_nft_tables, *LIST_NFT_TABLES)
-        except UnreadError as error:
-            if NO_NFTABLES in error.reason:
-                return ()
-            raise
-        own, other = ("ip6", "ip") if self.family == 6 else ("ip", "ip6")
-        return [
-            name
-            for family, name in tables
-            if family not in (other, "bridge") and not (family == own and name in IPTABLES_TABLES)
-        ]
+    def base_chains(self, *, has_nat: bool = True) -> Iterator[BaseChain]:
+        """Yield the chains for IP packets. Without ``has_nat``, the large tables of kube-proxy are not read."""
+        for name in IPTABLES_TABLES if has_nat else _WITHOUT_NAT:
+            for table in self._tables_as_loaded(name):
+                yield from table.base_chains()
+        yield from self.chains_of_family("inet")
+        for family, name, _ in self._listed_tables():
+            if family == self._nft_family and name not in IPTABLES_TABLES and (has_nat or name != KUBE_PROXY):
+                yield from self.nft_table(f"{family} {name}").base_chains()
+
+    def chains_of_family(self, family: str) -> Iterator[BaseChain]:
+        """Yield the base chains in a family of nftables that iptables does not use."""
+        for table in self._listed_tables():
+            if table.family == family:
+                yield from self.nft_table(f"{family} {table.name}").base_chains()
+
+    def nft_table(self, table: str) -> NftTable:
+        """Return the table ``FAMILY NAME`` of nftables."""
+        return self._parse(NftTable, nft_listing(self.model, self.node, self.netns, table), ("nft", table))
 
     def virtual_servers(self) -> Mapping[tuple[str, str], Sequence[str]]:
         """Return the endpoints that kube-proxy has given IPVS, by protocol and ``ADDRESS:PORT``."""
@@ -127,26 +182,27 @@ class Stack(Struct, frozen=True):
         return [line.strip() for line in lines if line.startswith("qdisc ")]
 
     def tc_filters(self, device: str, direction: str) -> str:
-        """Return the ``ingress`` or ``egress`` filters of a device, as tc(8) prints them."""
-        return self.run("tc", "-s", "filter", "show", "dev", device, direction).stdout
+        """Return the ``ingress`` or ``egress`` filters of a device, or else those of its queue, as tc(8) does."""
+        return self.run("tc", "-s", "filter", "show", "dev", device, *direction.split()).stdout
 
     def reads(self, protocol: str = "") -> Iterator[SlowRead]:
         """Yield the reads for a packet of a ``protocol``; without one, for a tunnel, which meets no NAT or socket."""
         reads: list[Callable[[], object]] = [
             self.links,
             self.routes,
-            self._routing_rules,
+            self.routing_rules,
             self._neighbours,
             self.device_settings,
-            self.nft_tables,
+            self._listed_tables,
             self.qdiscs,
             self.xfrm_policies,
             self.default_ttl if self.netns else self.ipsets,
-            *(partial(self.tables, name) for name in FILTERING_TABLES),
+            *(partial(self.tables, name) for name in _WITHOUT_NAT),
         ]
         if protocol:
             reads += (
                 partial(self.tables, "nat"),
+                partial(self._listed_tables, "nat"),
                 self.ignores_pings if protocol == "icmp" else self.listeners,
             )
         return (SlowRead(read, self.node) for read in reads)
@@ -155,8 +211,38 @@ class Stack(Struct, frozen=True):
         """Return the output of a command in the namespace."""
         return netns_output(self.model, self.node, self.netns, argv)
 
-    def _routing_rules(self) -> str:
+    def run_now(self, *argv: str) -> CommandRun:
+        """Return a new run of a command, as counters need it, with any exit status. Raises ClusterError."""
+        cluster = self.model.cluster
+        return cluster.run(cluster.cni(self.node), in_netns(self.netns, *argv), timeout=TIMEOUT)
+
+    def routing_rules(self) -> str:
+        """Return the rules as ip-rule(8) prints them."""
         return self.run("ip", f"-{self.family}", "rule", "show").stdout
+
+    @property
+    def _nft_family(self) -> str:
+        return "ip6" if self.family == 6 else "ip"
+
+    def _tables_as_loaded(self, name: str) -> Sequence[Table | NftTable]:
+        """Return the tables of iptables with a name. One that iptables-save cannot print is listed by nft."""
+        tables = self.tables(name)
+        needs_nft = ListedTable(self._nft_family, name, needs_nft=True) in self._listed_tables(name)
+        if not needs_nft and all(table.is_readable for table in tables):
+            return tables
+        return [self.nft_table(f"{self._nft_family} {name}"), *(table for table in tables if table.is_legacy)]
+
+    def _listed_tables(self, inspected: str = "") -> Sequence[ListedTable]:
+        """Return all tables of nftables. On a node, the rules of the large table nat are ``inspected`` separately."""
+        of_node = ("nat",) if inspected == "nat" else _WITHOUT_NAT
+        try:
+            return self._read(
+                parse_nft_tables, *LIST_NFT_TABLES, ",".join(IPTABLES_TABLES if self.netns else of_node)
+            )
+        except UnreadError as error:
+            if NO_NFTABLES in error.reason:
+                return ()
+            raise
 
     def _neighbours(self) -> str:
         return self.run("ip", f"-{self.family}", "neigh").stdout

@@ -49,14 +49,11 @@ def check_exit(kernel: Kernel, routed: Routed, client: Endpoint) -> None:
 
 
 def _require_all_rules(kernel: Kernel) -> None:
-    """Leave the verdict open if a translation may be in nftables or eBPF."""
-    if kernel.stack.nft_tables():
-        raise PathEnds
+    """Leave the verdict open if a translation may be in eBPF."""
     if installed_proxy(kernel.stack.model.cluster) is ServiceProxy.CILIUM:
         raise PathEnds(PathStep("nat", kernel.place, tr("the eBPF maps of Cilium were not read"), "unread"))
 
 
 def _require_conntrack(kernel: Kernel) -> None:
     if rules := kernel.firewall.notrack_rules:
-        iptables = "ip6tables" if kernel.stack.family == 6 else "iptables"
-        raise faults.NOT_TRACKED.at(kernel.place, rule=rules[0].text, iptables=iptables, table="raw")
+        raise kernel.firewall.loss_by(faults.NOT_TRACKED, rules[0])

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.record import PathEnds
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import PathPart
+from ko_tui.ovn.explain.model import PathPart, PathStep
 from ko_tui.ovn.verdict import Verdict
 
 
@@ -20,6 +20,7 @@ class Fault(NamedTuple):
     title: str
     advice: str
     verdict: Verdict = Verdict.DROPPED
+    is_unread: bool = False  # the cause is a part that is not evaluated
 
     def at(self, place: str, **values: object) -> PathEnds:
         """Return the end of a path by this fault."""
@@ -27,12 +28,15 @@ class Fault(NamedTuple):
         finding = verdict_finding(
             self.key, self.verdict, tr(self.title, **values), tr(self.advice, **values), **values
         )
-        return PathEnds.by(self.part, place, tr(self.brief, **values), finding)
+        brief = tr(self.brief, **values)
+        if self.is_unread:
+            return PathEnds(PathStep(self.part, place, brief, "unread"), finding)
+        return PathEnds.by(self.part, place, brief, finding)
 
 
 AFTER_SYN = N_("The SYN and its reply pass, but not the ACK.")
 _LIST_ROUTES = N_("List the routes in {place}: ip -{family} rule; ip -{family} route show table all")
-_LIST_RULES = N_("List the rules in {place}: {iptables}-save -c -t {table}")
+_LIST_RULES = N_("List the rules in {place}: {command}")
 _LIST_SOCKETS = N_("List the sockets in {place}: ss -lntup")
 _LIST_QDISCS = N_("List the queues in {place}: tc -s qdisc show dev {device}")
 _NO_ROUTE = N_("no route to {address}")
@@ -50,10 +54,11 @@ REJECTING_ROUTE = Fault(
 UNKNOWN_ROUTE = Fault(
     "kernel.unknown_route",
     "route",
-    N_("route to {address} unknown"),
+    N_("not evaluated: {route}"),
     N_("The route from {place} to {address} cannot be followed: {route}"),
     _LIST_ROUTES,
     Verdict.UNKNOWN,
+    is_unread=True,
 )
 WRONG_ROUTE = Fault(
     "kernel.wrong_route",
@@ -129,16 +134,17 @@ QUEUE_DROPS_SOME = QUEUE_DROPS._replace(verdict=Verdict.PARTLY)
 TC_FILTER = Fault(
     "kernel.tc_filter",
     "device",
-    N_("a tc filter on {device} may drop it"),
-    N_("A tc filter on {device} in {place} drops some or all packets."),
+    N_("tc filters on {device} not evaluated"),
+    N_("A tc filter on {device} in {place} may drop or redirect it: {rule}"),
     N_("List the filters in {place}: tc -s filter show dev {device} {direction}"),
     Verdict.UNKNOWN,
+    is_unread=True,
 )
 FIREWALL = Fault(
     "kernel.firewall",
     "firewall",
     N_("dropped in chain {chain}"),
-    N_("Dropped by iptables in {place}: {rule}"),
+    N_("Dropped by {tool} in {place}: {rule}"),
     _LIST_RULES,
 )
 NO_LOCAL_ENDPOINT = FIREWALL._replace(
@@ -148,17 +154,27 @@ FIREWALL_AT_RANDOM = Fault(
     "kernel.firewall",
     "firewall",
     FIREWALL.brief,
-    N_("iptables in {place} drops some packets: {rule}"),
+    N_("{tool} in {place} drops some packets: {rule}"),
     _LIST_RULES,
     Verdict.PARTLY,
 )
 FIREWALL_UNKNOWN = Fault(
     "kernel.unknown_rule",
     "firewall",
-    N_("may be dropped in chain {chain}"),
-    N_("iptables in {place} may drop it. This rule cannot be evaluated: {rule}"),
-    _LIST_RULES,
+    N_("not evaluated: {rule}"),
+    N_("The result depends on a rule in {place} that is not evaluated: {rule}"),
+    N_("List the rules in {place}: iptables-save -c; ip6tables-save -c; nft list ruleset"),
     Verdict.UNKNOWN,
+    is_unread=True,
+)
+DEVICE_UNKNOWN = Fault(
+    "kernel.unknown_device",
+    "device",
+    FIREWALL_UNKNOWN.brief,
+    N_("The result depends on a part of {device} in {place} that is not evaluated: {rule}"),
+    DEVICE_DOWN.advice,
+    Verdict.UNKNOWN,
+    is_unread=True,
 )
 NO_PROXY_RULE = Fault(
     "kernel.no_proxy_rule",

@@ -1,58 +1,90 @@
-"""Pass a packet through the iptables rules of a pod or node."""
+"""Pass a packet through the rules of iptables and nftables in a pod or node."""
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
+from functools import cached_property
+from typing import NamedTuple
 
-from msgspec import Struct, field
 from msgspec.structs import replace
 
+from ko_tui.backend.model.facts.nftables import KUBE_PROXY
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import PathStep
+from ko_tui.ovn.linux.hooks import Hook, pass_hook
 from ko_tui.ovn.linux.listings import matching_xfrm_policies
-from ko_tui.ovn.linux.netfilter import DROPS, TRANSLATIONS, Decision, Table, Traversal
 from ko_tui.ovn.linux.packet import KernelPacket
-from ko_tui.ovn.output.nat_rules import NatRule
-from ko_tui.ovn.packet import is_address, solicited_node, split_port
+from ko_tui.ovn.linux.rules import DROPS, UNKNOWN, BaseChain, Context, Rule
+from ko_tui.ovn.linux.traversal import Traversal, Way
+from ko_tui.ovn.packet import solicited_node, split_port
 
 _USUAL_CHAINS = ("KUBE-", "OVN-", "CNI-")
 _OTHER_XFRM_SELECTORS = ("mark", "dev", "if_id", "type")
+_PROXY_DROPS = {
+    "KUBE-EXTERNAL-SERVICES": faults.NO_LOCAL_ENDPOINT,
+    "nodeport-endpoints-check": faults.NO_LOCAL_ENDPOINT,
+    "cluster-ips-check": faults.FIREWALL._replace(advice=faults.NO_PROXY_RULE.advice),
+}
 
 
-class Firewall(Struct, frozen=True):
-    """The rules of the pod or node ``place``. The methods raise PathEnds and UnreadError."""
+class _Passage(NamedTuple):
+    hook: Hook
+    before: KernelPacket
+    after: KernelPacket
 
-    stack: Stack
-    place: str
-    record: PathRecord
-    notrack_rules: list[NatRule] = field(default_factory=list)  # that have matched
-    _requests: list[tuple[Table, str, KernelPacket]] = field(default_factory=list)  # with their hooks
 
-    def filter(self, hook: str, packet: KernelPacket, *tables: str) -> KernelPacket:
-        """Return a packet after a built-in chain of some tables, with the marks that it gets there."""
-        for name in tables:
-            for table in self.stack.tables(name):
-                if packet.protocol == "tcp" and not packet.is_reply:
-                    self._requests.append((table, hook, packet))
-                packet = self._decide(table, hook, packet).packet
-        return packet
+class Firewall:
+    """The rules of the pod or node ``place``, for one connection. The methods raise PathEnds and UnreadError."""
+
+    def __init__(self, stack: Stack, place: str, record: PathRecord, *, has_nat: bool = True) -> None:
+        self.stack = stack
+        self.place = place
+        self.record = record
+        self.notrack_rules: list[Rule] = []  # that have matched
+        self.translations: list[Rule] = []  # that were applied
+        self._has_nat = has_nat
+        self._context = Context(stack)
+        self._handshake: list[_Passage] = []
+
+    def pass_hook(self, hook: Hook, packet: KernelPacket) -> KernelPacket:
+        """Return a packet after a hook, with the marks and the addresses that it gets there."""
+        traversal = Traversal(self._context)
+        ways = pass_hook(traversal, hook, self._chains, packet)
+        self.notrack_rules += traversal.notrack_rules
+        way = self._decide(self._to_one_endpoint(ways), traversal.doubts)
+        if packet.protocol == "tcp" and packet.phase == "open":
+            self._handshake.append(_Passage(hook, packet, way.packet))
+        return way.packet
+
+    def translate(self, hook: str, packet: KernelPacket, own_address: str = "") -> KernelPacket:
+        """Return a request after only the NAT of a hook. MASQUERADE and REDIRECT use ``own_address``."""
+        priority = Hook(hook).nat_priority
+        return self.pass_hook(Hook(hook, own_address, priorities=range(priority, priority + 1)), packet)
 
     def filter_ack(self) -> None:
-        """Pass the ACK that completes a TCP handshake through the chains that its SYN has passed."""
-        for table, hook, request in self._requests:
-            state = "ESTABLISHED" if request.state == "NEW" else request.state
-            self._decide(table, hook, replace(request, state=state, phase="ack"))
+        """Pass the ACK that completes a TCP handshake through the hooks that its SYN has passed."""
+        if not self._handshake:
+            return
+        marks = self._handshake[-1].after.marks
+        for hook, request, translated in self._handshake:
+            if not request.is_reply:
+                ack = replace(request, phase="ack", state=request.state.replace("NEW", "ESTABLISHED"))
+                ack = ack.with_marks(own.of_connection if ack.is_raw else own for own in marks)
+                ack = replace(ack, asked=translated.asked, has_snat=self._handshake[-1].after.has_snat)
+                marks = self.pass_hook(hook._replace(restored=translated), ack).marks
 
     def filter_discovery(self, source: str, neighbour: str, device: str) -> None:
         """Pass a neighbour solicitation and its reply. Unlike ARP, they meet the rules."""
         request = KernelPacket(source, solicited_node(neighbour), "icmp", 0, state="UNTRACKED", phase="nd")
         reply = replace(request, source=neighbour, destination=source, in_interface=device, is_reply=True)
         with noting(tr("IPv6 needs ICMPv6 for neighbour discovery.")):
-            self.filter("OUTPUT", replace(request, interface=device), "raw", "mangle", "filter")
-            self.filter("INPUT", self.filter("PREROUTING", reply, "raw", "mangle"), "mangle", "filter")
+            self.pass_hook(
+                Hook("POSTROUTING"), self.pass_hook(Hook("OUTPUT"), replace(request, interface=device))
+            )
+            self.pass_hook(Hook("INPUT"), self.pass_hook(Hook("PREROUTING"), reply))
 
     def check_xfrm(self, packet: KernelPacket, direction: str) -> None:
         """Apply an IPsec policy that only blocks. Any other counts as not read."""
@@ -63,16 +95,6 @@ class Firewall(Struct, frozen=True):
                 raise faults.XFRM_BLOCKS.at(self.place, rule=policy)
             self.record.add("firewall", self.place, tr("IPsec policies not evaluated"), "unread")
 
-    def translate(self, hook: str, packet: KernelPacket, own_address: str = "") -> KernelPacket:
-        """Return a request after a built-in chain of the table nat. MASQUERADE and REDIRECT use ``own_address``."""
-        if packet.state != "NEW":
-            return packet
-        for table in self.stack.tables("nat"):
-            packet, rule = self._decide(table, hook, packet)
-            if rule is not None:
-                return self._apply(rule, packet, own_address)
-        return packet
-
     def balance(self, packet: KernelPacket) -> KernelPacket:
         """Return a request after IPVS."""
         servers = self.stack.virtual_servers().get((packet.protocol, packet.target))
@@ -80,75 +102,80 @@ class Firewall(Struct, frozen=True):
             return packet
         if not servers:
             raise faults.NO_REAL_SERVER.at(self.place, target=packet.target)
-        return self._redirect(packet, self.record.choose(servers), "IPVS")
+        address, port = split_port(self.record.choose(servers))
+        balanced = replace(packet, destination=address, port=int(port), asked=packet.destination)
+        self.record.add("nat", self.place, f"IPVS {packet.target} → {balanced.target}", "rewrite")
+        return balanced
 
-    def _apply(self, rule: NatRule, packet: KernelPacket, own_address: str) -> KernelPacket:
-        to = "".join(rule.to)
-        if not rule.chain.startswith(_USUAL_CHAINS):
-            self.record.detour = tr(
-                "iptables in {place} translates it: {rule}", place=self.place, rule=rule.text
-            )
-        if rule.target == "DNAT":
-            return self._redirect(packet, to, "DNAT")
-        if rule.target == "REDIRECT":
-            self.record.add("nat", self.place, tr("redirected to a local proxy"), "unread")
-            redirected = replace(
-                packet,
-                destination=own_address,
-                port=int(rule.matches.get("--to-ports", "0").partition("-")[0]) or packet.port,
-            )
-            return self._redirect(packet, redirected.target, "REDIRECT")
-        source = split_port(to)[0].partition("-")[0] or own_address or packet.source
-        if source != packet.source:
-            self.record.add("nat", self.place, f"SNAT {packet.source} → {source}", "rewrite")
-        return replace(packet, source=source)
-
-    def _redirect(self, packet: KernelPacket, target: str, how: str) -> KernelPacket:
-        address, port = (part.partition("-")[0] for part in split_port(target))
-        translated = replace(
-            packet,
-            destination=address if is_address(address) else packet.destination,
-            port=int(port) if port.isdecimal() else packet.port,
-            asked=packet.destination,
-        )
-        self.record.add("nat", self.place, f"{how} {packet.target} → {translated.target}", "rewrite")
-        return translated
-
-    def _decide(self, table: Table, hook: str, packet: KernelPacket) -> Decision:
-        if not table.is_readable:
-            raise self._unread(tr("nftables table {names} not read", names=table.name))
-        traversal = Traversal(table.chain, self.stack)
-        decisions = traversal.run(hook, packet, table.policies.get(hook, "ACCEPT"))
-        self.notrack_rules.extend(traversal.notrack_rules)
-        self._check_drops(table, decisions, traversal.undecided)
-        rules = [decision.rule for decision in decisions if decision.rule]
-        unknown = [rule for rule in rules if rule.target not in (*TRANSLATIONS, "REDIRECT")]
-        if len(decisions) > 1:
-            unknown += traversal.undecided or [rule for rule in rules if len(rules) < len(decisions)]
-        if unknown:
-            raise self._unread(tr("not evaluated: {rule}", rule=unknown[0].text))
-        by_endpoint = {
-            "".join(rule.to): decision
-            for decision in decisions
-            if (rule := decision.rule) and rule.target == "DNAT"
-        }
-        return by_endpoint[self.record.choose(list(by_endpoint))] if by_endpoint else decisions[-1]
-
-    def _check_drops(self, table: Table, decisions: Sequence[Decision], undecided: Sequence[NatRule]) -> None:
-        drops = [decision.rule for decision in decisions if decision.rule and decision.target in DROPS]
-        if not drops:
-            return
-        rule = drops[-1]
-        fault = (
-            faults.NO_LOCAL_ENDPOINT
-            if rule.chain == "KUBE-EXTERNAL-SERVICES" and rule.target == "DROP"
-            else faults.FIREWALL
-        )
-        if len(drops) < len(decisions):
-            fault = faults.FIREWALL_UNKNOWN if undecided else faults.FIREWALL_AT_RANDOM
-            rule = next(iter(undecided), rule)
+    def loss_by(self, fault: faults.Fault, rule: Rule) -> PathEnds:
+        """Return the end of a path by a rule."""
         iptables = "ip6tables" if self.stack.family == 6 else "iptables"
-        raise fault.at(self.place, rule=rule.text, chain=rule.chain, table=table.name, iptables=iptables)
+        listing = "nft list table" if rule.is_native else f"{iptables}-save -c -t"
+        return fault.at(
+            self.place,
+            rule=rule.text,
+            chain=rule.chain,
+            table=rule.table,
+            tool="nftables" if rule.is_native else "iptables",
+            command=f"{listing} {shlex.join(rule.table.split())}",
+        )
 
-    def _unread(self, why: str) -> PathEnds:
-        return PathEnds(PathStep("firewall", self.place, why, "unread"))
+    @cached_property
+    def _chains(self) -> Sequence[BaseChain]:
+        return list(self.stack.base_chains(has_nat=self._has_nat))
+
+    def _to_one_endpoint(self, ways: Sequence[Way]) -> Sequence[Way]:
+        """Return the ways without those that are balanced to other endpoints."""
+        balanced = (
+            way for way in ways if way.translation and way.translation.target == "DNAT" and not way.doubt
+        )
+        others = list(dict.fromkeys(way.packet.target for way in balanced))
+        if others:
+            others.remove(self.record.choose(tuple(others)))
+        return [way for way in ways if way.packet.target not in others]
+
+    def _decide(self, ways: Sequence[Way], doubts: Sequence[str]) -> Way:
+        """Return the one way that is not dropped."""
+        ways = sorted(ways, key=lambda way: bool(way.doubt))
+        passing = [way for way in ways if way.target not in DROPS]
+        self._require_one(passing)
+        self._note_translation((passing or ways)[0])
+        drop = next((way for way in ways if way.target in DROPS), None)
+        if drop is None or drop.rule is None:
+            return passing[0]
+        if not passing:
+            special = _PROXY_DROPS.get(drop.rule.chain) if drop.target == "DROP" else None
+            raise self.loss_by(special or faults.FIREWALL, drop.rule)
+        doubt = drop.doubt or passing[0].doubt or next(iter(doubts), "")
+        if not doubt:
+            raise self.loss_by(faults.FIREWALL_AT_RANDOM, drop.rule)
+        with self.record.until_end():  # the rest of the path may show a certain loss
+            raise faults.FIREWALL_UNKNOWN.at(self.place, rule=doubt)
+        return passing[0]
+
+    def _require_one(self, ways: Sequence[Way]) -> None:
+        unknown = [way.rule.text for way in ways if way.target == UNKNOWN and way.rule]
+        if len(ways) > 1:
+            rules = (*(way.translation.rule for way in ways if way.translation), *self.notrack_rules)
+            unknown.append(ways[-1].doubt or next((rule.text for rule in rules if rule), ""))
+        if unknown:
+            raise faults.FIREWALL_UNKNOWN.at(self.place, rule=unknown[0])
+
+    def _note_translation(self, way: Way) -> None:
+        if way.translation is None or (rule := way.translation.rule) is None:
+            return
+        before = way.translation.packet
+        after = way.packet
+        self.translations.append(rule)
+        is_usual = rule.chain.startswith(_USUAL_CHAINS) or rule.table.endswith(f" {KUBE_PROXY}")
+        if not is_usual:
+            self.record.detour = tr(
+                "A rule in {place} translates it: {rule}", place=self.place, rule=rule.text
+            )
+        if after.source != before.source:
+            self.record.add("nat", self.place, f"SNAT {before.source} → {after.source}", "rewrite")
+        if after.target != before.target:
+            if not is_usual and self.stack.is_local(after.destination):
+                self.record.add("nat", self.place, tr("redirected to a local proxy"), "unread")
+            text = f"{way.translation.target} {before.target} → {after.target}"
+            self.record.add("nat", self.place, text, "rewrite")

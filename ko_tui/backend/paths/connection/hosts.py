@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.facts.nodes import node_reads
-from ko_tui.backend.model.facts.pods import pod_netns, uses_host_kernel
+from ko_tui.backend.model.facts.pods import client_owner, pod_netns, uses_host_kernel
 from ko_tui.backend.model.facts.routes import Link
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
@@ -127,7 +127,10 @@ class Hosts:
         self._model.read_ahead(stack.reads(self._packet.protocol))
         pod = self._model.object(Pod, nic.pod_key) if nic.kind == "attachment" else None
         others = nics_of_pod(pod) if pod else nic.attached
-        return Host(name, [nic, *(other for other in others if other.lsp)], Kernel(stack, name, self._record))
+        kernel = Kernel(stack, name, self._record)
+        if stack.netns:
+            kernel.client = client_owner(self._model, nic)
+        return Host(name, [nic, *(other for other in others if other.lsp)], kernel)
 
 
 def stack_of(model: Model, nic: Endpoint, family: int) -> Stack | None:

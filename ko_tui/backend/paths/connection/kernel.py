@@ -14,10 +14,13 @@ from ko_tui.backend.paths.connection.firewall import Firewall
 from ko_tui.backend.paths.connection.record import PathRecord
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.linux.hooks import ALL_PRIORITIES, Hook
+from ko_tui.ovn.linux.packet import KernelPacket, SocketOwner
 from ko_tui.ovn.linux.routing import Route
 
 _LOOPBACK = {4: "127.0.0.1", 6: "::1"}
+_BEFORE_IPVS = range(ALL_PRIORITIES.start, -98)  # in the hook OUTPUT
+_AFTER_IPVS = Hook("OUTPUT", priorities=range(_BEFORE_IPVS.stop, ALL_PRIORITIES.stop))
 
 
 class Routed(NamedTuple):
@@ -35,6 +38,13 @@ class Routed(NamedTuple):
         return self.route.gateway or self.packet.destination
 
 
+class _Connection(NamedTuple):
+    """An entry of conntrack: a request as it entered the kernel, and as it left or reached its socket."""
+
+    original: KernelPacket
+    translated: KernelPacket
+
+
 class Kernel:
     """The kernel of ``place``. Without ``has_nat``, that table is not read. Methods raise PathEnds and UnreadError."""
 
@@ -43,38 +53,35 @@ class Kernel:
         self.place = place
         self._record = record
         self._has_nat = has_nat
-        self.firewall = Firewall(stack, place, record)
-        self._replies: dict[KernelPacket, KernelPacket] = {}  # conntrack: as they arrive -> as they leave
+        self.firewall = Firewall(stack, place, record, has_nat=has_nat)
+        self.client = SocketOwner()  # of the socket that sends a request
+        self._connections: dict[KernelPacket, _Connection] = {}  # by the headers of their replies
 
     def send(self, packet: KernelPacket) -> Routed:
         """Return where the packet of a socket goes. One without a source gets that of its route."""
-        self._note_nftables()
+        if not packet.is_reply:
+            packet = replace(packet, owner=self.client)
         if not packet.source:
-            packet = replace(packet, source=self._source_for(self._route(packet), packet.destination))
-        sent = packet
-        route = self._route(packet)
-        packet = replace(packet, interface=_device(route), state=self._state(sent))
-        packet = self.firewall.filter("OUTPUT", packet, "raw", "mangle")
-        packet = self._balance(self._change_destination("OUTPUT", packet, _LOOPBACK[packet.family]))
-        route = self._route(packet)
-        return self._leave(sent, self.firewall.filter("OUTPUT", packet, "filter"), route)
+            packet = replace(packet, source=self._source_for(self.route(packet), packet.destination))
+        sent = packet.headers()
+        packet = self._reflect_mark(self._enter(packet))
+        packet = replace(packet, interface=_device(self.route(packet)))
+        hook = self._hook("OUTPUT", sent, _LOOPBACK[packet.family])
+        packet = self.firewall.pass_hook(hook._replace(priorities=_BEFORE_IPVS), packet)
+        return self._finish_output(sent, self._balance(packet))
 
     def receive(self, received: KernelPacket, device: str) -> Routed:
         """Return where a packet goes that arrives on a device."""
-        self._note_nftables()
-        pass_device(self.stack, self.place, device, "ingress", self._record)
-        packet = replace(received, in_interface=device, state=self._state(received))
-        packet = self.firewall.filter("PREROUTING", packet, "raw", "mangle")
-        if device != "lo":
-            own_address = self._address_on(device, packet.source)
-            packet = self._change_destination("PREROUTING", packet, own_address)
-            self._check_source(packet)
-        route = self._route(packet)
+        pass_device(self.stack, self.place, device, "ingress", received)
+        hook = self._hook("PREROUTING", received, self._address_on(device, received.source))
+        packet = self.firewall.pass_hook(hook, replace(self._enter(received), in_interface=device))
+        route = self.route(packet)
+        self._check_source(packet, route)
         if route.type == "local":
             return self._deliver(received, packet, route)
-        self._check_forwarding(packet)
+        self.check_forwarding(packet)
         self.firewall.check_xfrm(packet, "fwd")
-        packet = self.firewall.filter("FORWARD", replace(packet, interface=route.device), "mangle", "filter")
+        packet = self.firewall.pass_hook(Hook("FORWARD"), replace(packet, interface=route.device))
         return self._leave(received, packet, route)
 
     def receive_from_network(self, packet: KernelPacket, address: str) -> Routed:
@@ -88,59 +95,79 @@ class Kernel:
         return self.receive(packet, next(own, back.device))
 
     def _deliver(self, received: KernelPacket, packet: KernelPacket, route: Route) -> Routed:
-        packet = self.firewall.filter("INPUT", packet, "mangle", "filter")
+        packet = self.firewall.pass_hook(self._hook("INPUT", received), packet)
         balanced = self._balance(packet)
         if balanced is packet:
             if packet.in_interface != "lo":
                 self.firewall.check_xfrm(packet, "in")
-            return Routed(self._track(received, packet), route)
+            self._track(received, packet)
+            return Routed(packet, route)
         packet = replace(balanced, in_interface="")
-        route = self._route(packet)
-        packet = self.firewall.filter("OUTPUT", replace(packet, interface=_device(route)), "filter")
-        return self._leave(received, packet, route)
+        return self._finish_output(received, replace(packet, interface=_device(self.route(packet))))
+
+    def _finish_output(self, original: KernelPacket, packet: KernelPacket) -> Routed:
+        packet = self.firewall.pass_hook(_AFTER_IPVS, packet)
+        as_routed = packet.with_marks(marks._replace(mark=marks.route_mark) for marks in packet.marks)
+        return self._leave(original, packet, self.route(as_routed))
 
     def _leave(self, original: KernelPacket, packet: KernelPacket, route: Route) -> Routed:
         device = _device(route)
         hop = route.gateway or packet.destination
         via = f" via {route.gateway}" if route.gateway else ""
         self._record.add("route", self.place, f"dev {device}{via} src {packet.source}")
-        packet = self.firewall.filter("POSTROUTING", replace(packet, interface=device), "mangle")
-        if self._has_nat and not packet.is_reply:
-            packet = self.firewall.translate("POSTROUTING", packet, self._address_on(route.device, hop))
-        packet = self._track(original, packet).headers()
-        pass_device(self.stack, self.place, device, "egress", self._record)
+        hook = self._hook("POSTROUTING", original, self._address_on(route.device, hop))
+        packet = self.firewall.pass_hook(hook, replace(packet, interface=device))
+        pass_device(self.stack, self.place, device, "egress", packet)
         if route.type == "local":
-            return self.receive(packet, "lo")
+            return self._loop_back(original, packet, route)
+        self._track(original, packet)
         self.firewall.check_xfrm(packet, "out")
         if packet.family == 6 and not self.stack.neighbour(hop, device).mac:
             self.firewall.filter_discovery(self._address_on(device, hop), hop, device)
-        return Routed(packet, route)
+        return Routed(packet.headers(), route)
 
-    def _state(self, packet: KernelPacket) -> str:
-        if packet in self._replies or packet in self._replies.values():
-            return "ESTABLISHED"
-        return "INVALID" if packet.is_reply and packet.protocol != "udp" else "NEW"
+    def _loop_back(self, original: KernelPacket, packet: KernelPacket, route: Route) -> Routed:
+        """Receive a packet on lo, where it keeps its route, its marks and its entry of conntrack."""
+        packet = replace(packet, in_interface="lo", interface="", owner=SocketOwner())
+        pass_device(self.stack, self.place, "lo", "ingress", packet)
+        return self._deliver(original, self.firewall.pass_hook(Hook("PREROUTING"), packet), route)
 
-    def _track(self, original: KernelPacket, packet: KernelPacket) -> KernelPacket:
-        """Remember a request. Return a reply with the source that its request was sent to."""
-        if packet.state == "UNTRACKED":
-            return packet
-        if not packet.is_reply:
-            self._replies.setdefault(packet.reply(), original.reply())
-            return packet
-        restored = self._replies.get(original, packet)
-        return replace(packet, source=restored.source, source_port=restored.source_port)
+    def _hook(self, name: str, original: KernelPacket, own_address: str = "") -> Hook:
+        connection = self._connections.get(original.headers())
+        return Hook(name, own_address, connection.original.reply() if connection else None)
 
-    def _change_destination(self, hook: str, packet: KernelPacket, own_address: str) -> KernelPacket:
-        if packet.state == "ESTABLISHED":
-            restored = self._replies.get(packet.headers(), packet)
-            return replace(packet, destination=restored.destination, port=restored.port)
-        return self.firewall.translate(hook, packet, own_address) if self._has_nat else packet
+    def _enter(self, packet: KernelPacket) -> KernelPacket:
+        """Return a packet before its first hook, with what conntrack is going to find for it."""
+        connection = self._connections.get(packet.headers())
+        if connection is None:
+            is_stray = packet.is_reply and packet.protocol != "udp"
+            return replace(packet, is_raw=True, state="INVALID" if is_stray else "NEW")
+        request = connection.translated
+        packet = replace(
+            packet, is_raw=True, state="ESTABLISHED", asked=request.asked, has_snat=request.has_snat
+        )
+        return packet.with_marks(marks.of_connection for marks in request.marks)
+
+    def _reflect_mark(self, packet: KernelPacket) -> KernelPacket:
+        """Return a reply with the mark of its request, if a setting asks for that."""
+        connection = self._connections.get(packet.headers())
+        marks = connection.translated.marks if connection else []
+        setting = {"tcp": "ipv4/tcp_fwmark_accept", "icmp": f"ipv{packet.family}/fwmark_reflect"}.get(
+            packet.protocol
+        )
+        if setting and any(own.mark for own in marks) and self.stack.is_enabled(setting):
+            return packet.with_marks(own._replace(route_mark=own.mark) for own in marks)
+        return packet
+
+    def _track(self, original: KernelPacket, packet: KernelPacket) -> None:
+        if packet.state != "UNTRACKED" and not packet.is_reply:
+            self._connections.setdefault(packet.reply(), _Connection(original, packet))
 
     def _balance(self, packet: KernelPacket) -> KernelPacket:
         return self.firewall.balance(packet) if self._has_nat and not packet.is_reply else packet
 
-    def _route(self, packet: KernelPacket) -> Route:
+    def route(self, packet: KernelPacket) -> Route:
+        """Return the usable route of a packet."""
         route = self.stack.route(packet)
         if route.is_usable:
             if len(route.devices) > 1:
@@ -148,9 +175,8 @@ class Kernel:
                     "route", self.place, tr("only the first of several next hops was read"), "unread"
                 )
             return route
-        fault = {"none": faults.NO_ROUTE, "unknown": faults.UNKNOWN_ROUTE}.get(
-            route.type, faults.REJECTING_ROUTE
-        )
+        rejection = faults.NO_ROUTE if route.type == "none" else faults.REJECTING_ROUTE
+        fault = rejection if route.rejects else faults.UNKNOWN_ROUTE
         raise fault.at(self.place, address=packet.destination, route=route.description, family=packet.family)
 
     def _source_for(self, route: Route, destination: str) -> str:
@@ -175,19 +201,24 @@ class Kernel:
         )
         return min(ranked, key=lambda entry: entry[0], default=(None, _LOOPBACK[self.stack.family]))[1]
 
-    def _check_source(self, packet: KernelPacket) -> None:
+    def _check_source(self, packet: KernelPacket, route: Route) -> None:
         """Validate the source of an IPv4 packet as ip-sysctl.rst describes for rp_filter and accept_local."""
         if packet.family == 6:
             return
         device = packet.in_interface
-        back = self.stack.route(packet.reply())
-        if back.type == "local":
+        back = self._route_back(packet, route)
+        if back.type == "local" and not self.stack.is_enabled_on(device, "accept_local"):
             raise faults.OWN_ADDRESS.at(self.place, address=packet.source, device=back.device)
         settings = self.stack.device_settings()
         modes = {settings.get(name, {}).get("rp_filter") for name in ("all", device)}
-        is_valid = back.is_usable if "loose" in modes else "strict" not in modes or device in back.devices
-        if not is_valid and back.type != "unknown":
-            raise faults.REVERSE_PATH.at(
+        is_valid = (
+            back.is_usable
+            if "loose" in modes
+            else "strict" not in modes or (back.is_usable and device in back.devices)
+        )
+        if not is_valid:
+            fault = faults.UNKNOWN_ROUTE if back.type == "unknown" else faults.REVERSE_PATH
+            raise fault.at(
                 self.place,
                 address=packet.source,
                 device=device,
@@ -195,21 +226,18 @@ class Kernel:
                 family=4,
             )
 
-    def _check_forwarding(self, packet: KernelPacket) -> None:
-        device = packet.in_interface if packet.family == 4 else "all"
-        if self.stack.device_settings().get(device, {}).get("forwarding") == "off":
-            setting = f"net.ipv{packet.family}.conf.{device.replace('.', '/')}.forwarding"
-            raise faults.NO_FORWARDING.at(self.place, address=packet.destination, setting=setting)
+    def _route_back(self, packet: KernelPacket, route: Route) -> Route:
+        reply = replace(packet.reply(), in_interface=_device(route))
+        plain = self.stack.route(reply)
+        marked = self.stack.route(reply.with_marks(packet.marks))
+        uses_mark = marked != plain and self.stack.is_enabled_on(packet.in_interface, "src_valid_mark")
+        return marked if uses_mark else plain
 
-    def _note_nftables(self) -> None:
-        names = [name for name in self.stack.nft_tables() if self._has_nat or name != "kube-proxy"]
-        if names:
-            self._record.add(
-                "firewall",
-                self.place,
-                tr("nftables table {names} not read", names=", ".join(names)),
-                "unread",
-            )
+    def check_forwarding(self, packet: KernelPacket) -> None:
+        """End the path of a packet for another host if forwarding is off."""
+        if not self.stack.forwards(packet.in_interface):
+            setting = self.stack.forwarding_setting(packet.in_interface)
+            raise faults.NO_FORWARDING.at(self.place, address=packet.destination, setting=setting)
 
 
 def _device(route: Route) -> str:

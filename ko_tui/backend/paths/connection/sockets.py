@@ -23,12 +23,13 @@ def accept(kernel: Kernel, packet: KernelPacket, destination: Endpoint) -> str:
     if packet.protocol == "sctp":
         raise UnreadError(tr("SCTP sockets are not listed."))
     port = f"{packet.protocol.upper()} {packet.port}"
+    device = _device_for_sockets(kernel, packet)
     listeners = kernel.stack.listeners()
     on_port = [
         socket for socket in listeners if (socket.protocol, socket.port) == (packet.protocol, packet.port)
     ]
     for socket in on_port:
-        if socket.accepts(packet.destination, packet.in_interface):
+        if socket.accepts(packet.destination, device):
             if socket.is_full:
                 raise faults.FULL_BACKLOG.at(kernel.place, port=port)
             return tr("listens on {address}", address=with_port(socket.address, socket.port))
@@ -37,7 +38,7 @@ def accept(kernel: Kernel, packet: KernelPacket, destination: Endpoint) -> str:
             dict.fromkeys(f"{socket.address}%{socket.device}".rstrip("%") for socket in on_port)
         )
         raise faults.OTHER_ADDRESS.at(kernel.place, port=port, bound=bound, address=packet.destination)
-    reachable = (socket for socket in listeners if socket.accepts(packet.destination, packet.in_interface))
+    reachable = (socket for socket in listeners if socket.accepts(packet.destination, device))
     nearest = sorted(reachable, key=lambda socket: (abs(socket.port - packet.port), socket.protocol))
     others = list(dict.fromkeys(f"{socket.protocol.upper()} {socket.port}" for socket in nearest))
     named = ", ".join(others[:MAX_NAMED]) + (", …" if others[MAX_NAMED:] else "")
@@ -49,3 +50,8 @@ def accept(kernel: Kernel, packet: KernelPacket, destination: Endpoint) -> str:
         namespace=destination.namespace,
         name=destination.name,
     )
+
+
+def _device_for_sockets(kernel: Kernel, packet: KernelPacket) -> str:
+    """Return the device that a socket can be bound to. For a host's own packet, it is the one with the address."""
+    return kernel.stack.route(packet).device if packet.in_interface == "lo" else packet.in_interface

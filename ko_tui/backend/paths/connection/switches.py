@@ -28,6 +28,7 @@ from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, is_forei
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.explain.model import PathStep
+from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
@@ -116,13 +117,13 @@ def _check_leg(leg: TraceResult, trace: DatapathTrace | KoError, record: PathRec
         raise trace
     if trace.passes[-1].no_neighbour:
         trace = trace_datapath(leg.model.cluster, leg, seconds=SECONDS)
-    _pass_veth(leg, trace.nodes[0], leg.plan.packet.inport, "ingress", record)
+    _pass_veth(leg, trace.nodes[0], leg.plan.packet.inport, "ingress")
     for before, after in pairwise(trace.passes):
         if before.sent and before.sent.tunnel:
             pass_tunnel(leg.model, before.sent.tunnel, before.node, after.node, record)
     _check_end(leg, trace)
     for port in _receivers(leg)[:1]:
-        _pass_veth(leg, trace.passes[-1].node, port, "egress", record)
+        _pass_veth(leg, trace.passes[-1].node, port, "egress")
     if not leg.traced.is_reply and _DEPENDS_ON_FLAGS.search(trace.text):
         _check_ack(replace(leg, plan=ack_plan(leg.plan)))
     return trace
@@ -136,7 +137,7 @@ def _check_ack(leg: TraceResult) -> None:
             _check_end(leg, trace)
 
 
-def _pass_veth(leg: TraceResult, node: str, port: str, direction: Direction, record: PathRecord) -> None:
+def _pass_veth(leg: TraceResult, node: str, port: str, direction: Direction) -> None:
     interface = bridge(leg.model, node).by_port.get(port)
     if interface and interface.kind in ("", "system"):
         pass_device(
@@ -144,8 +145,19 @@ def _pass_veth(leg: TraceResult, node: str, port: str, direction: Direction, rec
             f"node/{node}",
             interface.name,
             direction,
-            record,
+            delivered_packet(leg) if direction == "egress" else _sent_packet(leg),
         )
+
+
+def _sent_packet(leg: TraceResult) -> KernelPacket:
+    sent = leg.plan.packet
+    return replace(
+        delivered_packet(leg),
+        source=sent.ip_src,
+        destination=sent.ip_dst,
+        source_port=sent.src_port,
+        port=sent.dst_port,
+    )
 
 
 def _check_end(leg: TraceResult, trace: DatapathTrace) -> None:
