@@ -9,13 +9,14 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.follow.arrival import arrived_count, find_doubt
 from ko_tui.backend.commands.follow.model import CapturePoint, Gap, PathCapture
-from ko_tui.backend.commands.follow.unchecked import has_failed_reads
+from ko_tui.backend.commands.follow.query import outcome_of
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, padded, spaced, text_lines, warnings
-from ko_tui.util.escaping import one_line, visible
+from ko_tui.render.outcome import outcome_sign
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.follow.query import Follow, FollowResult
@@ -60,8 +61,13 @@ def verdict_lines(path: PathCapture) -> list[Line]:
     if path.sent and not path.refused:
         return _arrival_lines(path)
     text, next_step = _why_none_arrived(path)
-    sign = glyphs().warn if path.refused else glyphs().unknown
-    return text_lines(text, tone="warn", indent=f" {sign} ") + _next_step_lines(next_step)
+    return _headline(path, text) + _next_step_lines(next_step)
+
+
+def _headline(path: PathCapture, text: str) -> list[Line]:
+    outcome = outcome_of([path])
+    sign, tone = outcome_sign(outcome)
+    return text_lines(outcome.headline(text), tone=tone, indent=f" {sign} ")
 
 
 def point_lines(path: PathCapture) -> list[Line]:
@@ -159,21 +165,16 @@ def _probe_note(paths: Sequence[PathCapture]) -> list[Line]:
 
 
 def _arrival_lines(path: PathCapture) -> list[Line]:
-    """Return how many packets arrive. The line is green only if nearly all do, as OVN intends."""
+    """Return how many packets arrive."""
     _, target = _end_names(path)
     count = arrived_count(path)
     sent = len(path.sent)
     if doubt := find_doubt(path):
-        return text_lines(doubt.title, tone="warn", indent=f" {glyphs().warn} ") + _next_step_lines(
-            doubt.next_step
-        )
+        return _headline(path, doubt.title) + _next_step_lines(doubt.next_step)
     arrived = tr("Packets to {target} arrive: {count} of {sent}.", target=target, count=count, sent=sent)
     replies = tr("Replies arrive.") if path.replies[path.watched[0]] else tr("No replies were seen.")
     unexpected = path.unexpected_delivery
-    if unexpected is None and not has_failed_reads(path):
-        lines: list[Line] = [[(f" {glyphs().ok} {visible(arrived)} {replies}", "good")]]
-    else:
-        lines = text_lines(f"{arrived} {replies}", tone="warn", indent=f" {glyphs().warn} ")
+    lines = _headline(path, join(" ", (arrived, replies)))
     if unexpected is not None:
         lines += text_lines(unexpected.title, tone="strong", indent="   ") + _next_step_lines(
             unexpected.next_step
@@ -271,13 +272,10 @@ def _no_packets_text(path: PathCapture) -> str:
 
 
 def _loss_lines(path: PathCapture, loss: Finding) -> list[Line]:
-    sign = f" {glyphs().bad} "
     if headline := _loss_headline(path, Gap.of(loss)):
-        lines = text_lines(headline, tone="bad", indent=sign) + text_lines(
-            loss.title, tone="strong", indent="   "
-        )
+        lines = _headline(path, headline) + text_lines(loss.title, tone="strong", indent="   ")
     else:
-        lines = text_lines(loss.title, tone="bad", indent=sign)
+        lines = _headline(path, loss.title)
     return lines + _next_step_lines(loss.next_step)
 
 

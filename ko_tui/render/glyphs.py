@@ -14,6 +14,8 @@ class Glyphs(NamedTuple):
     bad: str = "✖"
     warn: str = "▲"
     unknown: str = "?"
+    allowed: str = "▷"
+    blocked: str = "⊘"
     changed: str = "∆"
     dot: str = "·"
     arrow: str = "→"
@@ -44,7 +46,7 @@ class Glyphs(NamedTuple):
 
 UNICODE = Glyphs()
 ASCII = Glyphs(
-    square="o", diamond="#",
+    square="o", diamond="#", allowed=">", blocked="/",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
     bullet="*", line="-", down="|", corner="`", tee="|", tee_left="|", box_tl="+", box_tr="+", box_bl="+",
     left="<-", filled="@", hollow="o", dashed=":",

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import N_, tr
 from ko_tui.render.database_log import change_line, moment_text, origin_notes, shortened
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
+from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.trace.comparison import two_traces_lines
 from ko_tui.util.escaping import one_line
 
@@ -16,23 +17,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.commands.when.query import When, WhenResult
     from ko_tui.render.page import Page
 
-# All by StateChange.works:
-TONES: dict[bool | None, Tone] = {True: "good", False: "bad", None: "warn"}
-_SINCE = {
-    True: N_("Allowed by OVN since {time}."),
-    False: N_("Broken since {time}."),
-    None: N_("Unknown since {time}."),
-}
-_SINCE_BEFORE = {
-    True: N_("Allowed by OVN since before {time}."),
-    False: N_("Broken since before {time}."),
-    None: N_("Unknown since before {time}."),
-}
-_UNTIL = {
-    True: N_("Allowed by OVN until {time}."),
-    False: N_("Broken until {time}."),
-    None: N_("Unknown until {time}."),
-}
+# By StateChange.works:
+TONES: dict[bool | None, Tone] = {True: "accent", False: "bad", None: "warn"}
 
 
 def render_when(result: WhenResult, query: When, page: Page) -> list[Line]:
@@ -50,13 +36,14 @@ def connection_history_lines(history: ConnectionHistory, now: float) -> list[Lin
     end = 0.0
     for period in _periods(history.states):
         oldest = period[-1]
+        template = N_("{outcome} since {time}.")
         if lines:
-            lines += text_lines(tr(_UNTIL[oldest.works], time=moment_text(end or oldest.time, now)))
-        else:
-            templates = _SINCE_BEFORE if oldest.time == history.log.history.since else _SINCE
-            lines += text_lines(
-                tr(templates[oldest.works], time=moment_text(oldest.time, now)), tone="strong"
-            )
+            template = N_("{outcome} until {time}.")
+        elif oldest.time == history.log.history.since:
+            template = N_("{outcome} since before {time}.")
+        outcome = next(state.outcome for state in period if not state.brief)
+        time = moment_text(end or oldest.time, now)
+        lines.append([outcome_piece(outcome, tr(template, outcome=outcome.label, time=time))])
         for state in period:
             lines += state_change_lines(state, now)
         end = oldest.time
@@ -80,13 +67,9 @@ def _present_problem_lines(history: ConnectionHistory) -> list[Line]:
     if fault is None:
         return []
     is_broken = history.works is False
-    headline = (
-        tr("Broken in a pod or on a node, since an unknown time.")
-        if is_broken
-        else tr("Whether it works now is unknown.")
-    )
+    headline = history.outcome.headline(tr("A pod or node has a problem, since an unknown time."))
     return [
-        *text_lines(headline, tone="strong"),
+        [outcome_piece(history.outcome, headline)],
         *text_lines(fault.title, tone="bad" if is_broken else "warn", indent="  "),
         *text_lines(fault.next_step, indent="  "),
         BLANK,

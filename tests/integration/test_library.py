@@ -23,7 +23,7 @@ def test_the_example_of_the_docs_runs(tmp_path: Path) -> None:
     example = re.search(r"```python\n(.*?)```", (ROOT / "docs/how-to/library.md").read_text(), re.DOTALL)
     assert example is not None
     assert len(example[1].splitlines()) <= 10
-    assert run(example[1], tmp_path).startswith("OVN allows it to reach api-6b9f7.prod")
+    assert run(example[1], tmp_path).startswith("OVN forwards it to api-6b9f7.prod")
 
 
 def test_the_example_of_a_query_runs(tmp_path: Path) -> None:
@@ -39,7 +39,7 @@ def test_the_example_of_sets_runs(tmp_path: Path) -> None:
 def test_the_example_of_the_docstring_runs(tmp_path: Path) -> None:
     example = re.search(r"((?:^(?: {4}.*)?\n)+)^- ", ovn.__doc__ or "", re.MULTILINE)
     assert example is not None
-    assert run(dedent(example[1]), tmp_path).startswith("OVN allows it to reach api-6b9f7.prod")
+    assert run(dedent(example[1]), tmp_path).startswith("OVN forwards it to api-6b9f7.prod")
 
 
 def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Path) -> None:

@@ -380,7 +380,7 @@ def test_an_eip_from_inside(
     assert connects(own, 8022)
     result = traced(session, f"vpc2/tenant-a {EIP} tcp 8022")
     assert result.explained.headline.endswith("to 10.16.0.11:8080 and sends the packet back into the VPC.")
-    assert result.whole.headline.startswith("OVN allows it to reach tenant-b.vpc2")
+    assert result.whole.headline.startswith("OVN forwards it to tenant-b.vpc2")
     ends = [f"{GATEWAY}.kube-system", "vpc2-net", "tenant-b.vpc2"]
     assert [hop.name for hop in result.whole.hops][-3:] == ends
     reached = {

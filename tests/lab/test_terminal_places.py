@@ -21,7 +21,7 @@ def test_the_reply_is_one_key_away(running_lab: RunningLab, tmp_path: Path) -> N
         terminal.keys("Enter")
         terminal.wait("Delivered to default/web-1", "● default/client")
         terminal.keys("b")
-        terminal.wait("OVN allows it to reach default/client", "reply")
+        terminal.wait("OVN forwards it to default/client", "reply")
 
 
 def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp_path: Path) -> None:

@@ -18,6 +18,7 @@ import re2
 from ko_tui.backend.access.cluster.runner import CommandRunner
 from ko_tui.backend.access.guard.check import check_argv
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
+from ko_tui.backend.access.guard.probe import PROGRAM
 from ko_tui.backend.access.kube.exec import with_time_limit
 from ko_tui.backend.access.kube.exec_stream import ExecRequest
 from ko_tui.backend.access.source import ExecResult, PodRef, Source, program_name
@@ -34,8 +35,10 @@ def _expressions(profile: str) -> list[Any]:
 
 
 def is_admitted(argv: Sequence[str]) -> bool:
-    """Return whether the read-only policy admits a command; for tcpdump, whether the capture policy does."""
+    """Return whether the read-only policy admits a command; for tcpdump and the probe, whether theirs does."""
     profile = "capture" if program_name(argv) == "tcpdump" else "read-only"
+    if PROGRAM[-1] in argv:
+        profile = "probe"
     line = "\x1f".join(argv)
     return any(expression.search(line) for expression in _expressions(profile))
 

@@ -229,10 +229,6 @@ def counting_checks(frontend: Frontend) -> Iterator[Callable[[list[Finding]], No
         yield add
 
 
-Scope = Literal["end_to_end", "ovn"]
-"""How far a yes reaches: the connection was read from socket to socket, or OVN allows it."""
-
-
 class Result(Struct, frozen=True, kw_only=True):
     """The result of a query. ``ok`` is the answer: True, False, or None if it is unknown.
 

@@ -118,8 +118,11 @@ class Hop(Struct):
     translates: bool = False  # it rewrote an address
 
 
-PathPart = Literal["dns", "route", "device", "neighbour", "firewall", "nat", "openflow", "socket"]
-StepKind = Literal["plain", "rewrite", "drop", "doubt", "unread"]
+PathPart = Literal[
+    "dns", "route", "device", "neighbour", "firewall", "nat", "proxy", "openflow", "wire", "socket", "probe"
+]
+StepKind = Literal["plain", "rewrite", "drop", "doubt", "unread", "untested"]
+"""An "unread" part is inside the cluster. An "untested" one cannot be read: a guest, or a physical network."""
 
 
 class PathStep(Struct, frozen=True):

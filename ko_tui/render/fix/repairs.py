@@ -11,6 +11,7 @@ from ko_tui.i18n import join, tr
 from ko_tui.render.fix.edit_summary import edit_summary
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines
+from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.page import Block, Note, Page, Verbatim
 from ko_tui.render.what_if import comparison_lines, unreadable_text
 from ko_tui.util.escaping import one_line, visible
@@ -80,13 +81,10 @@ def repair_lines(
             command=add_cluster_flags(f"ko-tui follow {packet}"),
         )
         return [
-            [(f"{glyphs().ok} {tr('OVN allows this connection.')}", "good")],
+            [outcome_piece(result.outcome, result.outcome.headline(tr("OVN forwards this connection.")))],
             *text_lines(advice, tone="dim"),
         ]
-    if result.works is None:
-        lines = text_lines(f"{glyphs().unknown} {result.cause}", tone="warn")
-    else:
-        lines = text_lines(f"{glyphs().bad} {result.cause}", tone="bad")
+    lines: list[Line] = [[outcome_piece(result.outcome, result.outcome.headline(result.cause))]]
     lines += text_lines(*map(unreadable_text, result.findings), tone="warn")
     if not result.repairs:
         trace = tr("To see the path: {command}", command=add_cluster_flags(f"ko-tui trace {packet}"))

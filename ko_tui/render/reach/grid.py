@@ -34,7 +34,7 @@ _MIN_NAME_WIDTH = 9
 _MAX_NAME_WIDTH = 24
 _MIN_CELL_WIDTH = 4
 _MAX_TITLE_WIDTH = 18
-_RESULT_WIDTH = 9
+_RESULT_WIDTH = 13
 _GAP = "  "
 _MAX_NAMED_SOURCES = 3
 _MAX_NAMED_SERVICES = 2
@@ -60,7 +60,7 @@ def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable
 
 def _legend(result: ReachResult) -> list[Line]:
     cells = (cell for column in result.columns for cell in column.cells(result.grouping).values())
-    text = tr("allowed: OVN delivers the packets, but the node of a source or endpoint was not checked.")
+    text = tr("The nodes of some sources or endpoints were not checked.")
     return [[(text, "dim")]] if any(cell.only_ovn for cell in cells) else []
 
 
@@ -92,14 +92,13 @@ def _trace_advice(result: ReachResult, query: ReachQuery, page: Page) -> list[Li
 
 
 def cell_line(cell: GridCell | None) -> Line:
-    """Return the word for the state of a cell; if the sources differ, ``8 yes, 1 no, 3 unknown``.
+    """Return the word for the state of a cell; if the sources differ, ``8 Allowed, 1 Fails``.
 
-    ``allowed`` takes the place of ``yes`` if a node of any of these connections was not checked. Sources that do not
-    apply are not counted.
+    Sources that do not apply are not counted.
     """
     if cell is None or not cell.count:
         return [("-", "dim")]
-    working = (ReachState.ALLOWED if cell.only_ovn else ReachState.CONNECTS, cell.reached)
+    working = (ReachState.ALLOWED, cell.reached)
     counts: Counter[str] = Counter()
     tones: dict[str, Tone] = {}
     for state, count in (working, *(pair for pair in cell.states if pair[0] < ReachState.NOT_APPLICABLE)):

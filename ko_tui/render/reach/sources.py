@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.reach.result import ReachState
-from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import visible
 
@@ -16,30 +17,22 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.reach.result import Reach
 
 
-_STATES = {  # the word and the severity
-    ReachState.FAILS: (N_("no"), "critical"),
-    ReachState.PARTLY: (N_("partly"), "warning"),
-    ReachState.UNKNOWN: (N_("unknown"), "unknown"),
-    ReachState.BLOCKED: (N_("blocked"), "info"),
-    ReachState.PARTLY_BLOCKED: (N_("partly"), "info"),
-    ReachState.UNVERIFIED: (N_("unknown"), "info"),
-    ReachState.NOT_APPLICABLE: (N_("n/a"), "info"),
-    ReachState.ALLOWED: (N_("allowed"), "info"),
-    ReachState.CONNECTS: (N_("yes"), "ok"),
-}
-
-
 def state_word(state: ReachState) -> Piece:
-    """Return the word for a state, in its tone."""
-    word, severity = _STATES[state]
-    return tr(word), sign(severity)[1]
+    """Return the name of a state's outcome, in its tone."""
+    outcome = state.outcome
+    if outcome is None:
+        return tr("n/a"), "dim"
+    is_partial = state in (ReachState.PARTLY, ReachState.PARTLY_BLOCKED)
+    word = tr("{outcome} partly", outcome=outcome.label) if is_partial else outcome.label
+    return word, outcome_sign(outcome)[1]
 
 
 def reach_state(result: Reach) -> Piece:
     """Return the sign and the word for the result of one source."""
-    word, severity = _STATES[result.state]
-    glyph, tone = sign(severity)
-    return f"{glyph} {tr(word)}", tone
+    outcome = result.state.outcome
+    glyph, _ = outcome_sign(outcome) if outcome else sign("info")
+    word, tone = state_word(result.state)
+    return f"{glyph} {word}", tone
 
 
 def reach_reason(result: Reach) -> str:
@@ -87,8 +80,7 @@ def reach_groups(results: Sequence[Reach]) -> list[list[Reach]]:
 
 def reach_lines(results: Sequence[Reach], max_names: int) -> list[Line]:
     """Return the summary, then each group with the names of up to ``max_names`` sources."""
-    all_reached = all(result.reached and not result.only_ovn for result in results)
-    lines: list[Line] = [[(_sentence(reach_summary(results)), "good" if all_reached else "strong")], BLANK]
+    lines: list[Line] = [[(_sentence(reach_summary(results)), "strong")], BLANK]
     for group in reach_groups(results):
         reason = visible(_sentence(reach_reason(group[0])))
         names = ", ".join(result.source.display_key for result in group[:max_names])

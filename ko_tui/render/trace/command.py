@@ -19,14 +19,14 @@ from ko_tui.backend.commands.trace.reports import (
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.i18n import tr
-from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK
+from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.trace.commands import command_lines, next_step_lines, trace_command
 from ko_tui.render.trace.path import path_lines
 from ko_tui.render.trace.plan import packet_lines
 from ko_tui.render.trace.steps import step_lines
-from ko_tui.render.trace.verdict import entry_point_lines, note_lines, return_path_piece, verdict_line
+from ko_tui.render.trace.verdict import entry_point_lines, note_lines, outcome_line
 from ko_tui.util.escaping import visible
 
 
@@ -62,7 +62,7 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
 
 
 def _unsent_output(report: UnsentReport) -> Iterator[Block]:
-    yield [(f"{glyphs().bad} {visible(report.headline)}", "bad")]
+    yield [outcome_piece(report.outcome, report.headline)]
     if report.findings[0].key == WrongGatewayError.reason:
         yield [(tr("The gateway does not reply to the sender, so the packet is never sent."), "strong")]
     yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
@@ -78,9 +78,7 @@ def _raw_output(result: TraceResult) -> Iterator[Block]:
 
 def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> Iterator[Block]:
     explained = result.whole
-    yield verdict_line(explained, result.return_path)
-    if result.return_path is not None:
-        yield [return_path_piece(result.return_path)]
+    yield outcome_line(result)
     yield from entry_point_lines(result)
     yield from note_lines(explained)
     if query.verbose:

@@ -12,7 +12,6 @@ from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.path import picture
 from ko_tui.render.trace.stages import sections, stage_lines, trace_lines
-from ko_tui.render.trace.verdict import return_path_piece, verdict_sentences
 from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
@@ -54,14 +53,11 @@ def describe_origin(result: TraceResult, cluster: str, taken_at: float) -> str:
 def summary_lines(result: TraceResult) -> list[str]:
     """Return the packet, the verdict, the notes and the next steps as plain lines."""
     explained = result.whole
-    verdict = " ".join(filter(None, verdict_sentences(explained)))
-    causes = filter(None, (explained.cause, explained.decided))
-    return_path = [] if result.return_path is None else [return_path_piece(result.return_path)[0]]
+    verdict = result.headline
+    causes = filter(None, (explained.cause or explained.why, explained.decided))
     notes = (f"! {note}" for note in explained.notes)
     steps = (f"> {step}" for step in explained.next_steps if not (explained.why and "--why-not" in step))
-    return [
-        visible(line) for line in (result.plan.request.line(), verdict, *return_path, *causes, *notes, *steps)
-    ]
+    return [visible(line) for line in (result.plan.request.line(), verdict, *causes, *notes, *steps)]
 
 
 def as_text(result: TraceResult, origin: str = "") -> str:

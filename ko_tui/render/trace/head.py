@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.model import EndpointRemark, Remark
 from ko_tui.ovn.object_ref import ObjectRef
@@ -15,12 +16,12 @@ from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, plain, text_lines, warnings
 from ko_tui.render.openflow import summary_lines
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.trace.verdict import (
     entry_point_lines,
     flow_age,
+    outcome_line,
     replace_options_with_keys,
-    return_path_piece,
-    verdict_line,
 )
 from ko_tui.util.escaping import one_line, visible
 
@@ -48,12 +49,7 @@ def head_lines(result: TraceResult, width: int, rows: int, keys: Mapping[str, st
 
 def _verdict_lines(result: TraceResult) -> list[Line]:
     explained = result.whole
-    return_path = result.return_path
-    lines: list[Line] = [[(" ", ""), *verdict_line(explained, return_path)]]
-    if return_path is not None and return_path.why:
-        lines.append([(" ", ""), return_path_piece(return_path)])
-    elif return_path is not None:
-        lines[0] = [*lines[0], ("  ", ""), return_path_piece(return_path)]
+    lines: list[Line] = [[(" ", ""), *outcome_line(result)]]
     lines += [[("   ", ""), *line] for line in entry_point_lines(result)]
     return lines + text_lines(*explained.cause.splitlines(), indent="   ")
 
@@ -86,7 +82,7 @@ def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
     if explained.cause_object is not None and "object" in keys:
         return _advice_to_open(explained.cause_object, keys)
     is_named = result.plan.destination.kind not in ("address", "node")
-    if not explained.next_steps or (is_named and explained.verdict is Verdict.DELIVERED):
+    if not explained.next_steps or (is_named and result.works and explained.verdict is Verdict.DELIVERED):
         return ""
     return replace_options_with_keys(explained.next_steps[0], keys)
 
@@ -120,15 +116,18 @@ def _endpoint_lines(result: TraceResult, width: int) -> list[Line]:
     place = f"{position + 1}/{len(choices)} " if shown is not None else ""
     hint = f"  {place}{glyphs().left}/{glyphs().arrow} {tr('endpoint')}"
     room = width - cell_len(hint) - 3
-    items = [_endpoint_pieces(choice, is_shown=choice is shown) for choice in choices]
+    items = [
+        _endpoint_pieces(choice, is_shown=choice is shown, is_end_to_end=result.is_end_to_end)
+        for choice in choices
+    ]
     pieces = _window(items, position, room)
     return [[("  ", ""), *pieces, (" " * (room - cell_len(plain(pieces))), ""), (hint, "dim")]]
 
 
-def _endpoint_pieces(choice: ServiceEndpoint, *, is_shown: bool) -> Line:
+def _endpoint_pieces(choice: ServiceEndpoint, *, is_shown: bool, is_end_to_end: bool) -> Line:
     signs = glyphs()
     by_state: dict[bool | None, Piece] = {
-        True: (signs.ok, "good"),
+        True: outcome_sign(Outcome.of(True, is_end_to_end=is_end_to_end)),
         False: (signs.bad, "bad"),
         None: (signs.unknown, "warn"),
     }

@@ -9,7 +9,7 @@ from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.trace.rail import rail_lines
-from ko_tui.render.trace.verdict import return_path_piece, verdict_line
+from ko_tui.render.trace.verdict import outcome_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.model import TraceResult
@@ -20,10 +20,7 @@ def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool) 
     if result is None:
         return text_lines(tr("No preview: the flows are not loaded. Press Enter to trace."), tone="dim")
     explained = result.whole
-    return_path = result.return_path
-    lines = [verdict_line(explained, return_path)]
-    if return_path is not None and return_path.why:
-        lines.append([return_path_piece(return_path)])
+    lines = [outcome_line(result)]
     lines += text_lines(*explained.cause.splitlines())
     if flows_alone:
         lines += text_lines(

@@ -19,8 +19,11 @@ _PARTS: Mapping[PathPart, str] = {
     "neighbour": N_("neighbour"),
     "firewall": N_("firewall"),
     "nat": N_("kernel NAT"),
+    "proxy": N_("proxy"),
     "openflow": N_("OpenFlow"),
+    "wire": N_("network"),
     "socket": N_("socket"),
+    "probe": N_("probe"),
 }
 
 
@@ -32,7 +35,8 @@ def step_pieces(step: PathStep) -> tuple[Piece, str, Piece]:
         "rewrite": (signs.changed, "change"),
         "drop": (signs.bad, "bad"),
         "doubt": (signs.unknown, "warn"),
-        "unread": (signs.unknown, "dim"),
+        "unread": (signs.unknown, "warn"),
+        "untested": (signs.dashed, "dim"),
     }
     sign, tone = by_kind[step.kind]
     return (sign, tone or "dim"), tr(_PARTS[step.part]), (adapt_glyphs(one_line(step.text)), tone)
@@ -55,5 +59,5 @@ def step_title(step: PathStep) -> str:
 def step_card(step: PathStep, next_steps: Sequence[str]) -> list[Line]:
     """Return the whole text of a step. One that loses the packet also has the trace's ``next_steps``."""
     _, _, text = step_pieces(step)
-    advice = next_steps if step.kind in ("drop", "doubt") else ()
+    advice = next_steps if step.kind in ("drop", "doubt", "unread") else ()
     return [[text], *text_lines(*(f"{glyphs().arrow} {line}" for line in advice))]

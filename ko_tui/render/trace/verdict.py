@@ -6,70 +6,44 @@ import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
-from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.database_log import moment_text
-from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, text_lines, warnings
+from ko_tui.render.outcome import outcome_piece
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.model import ReturnPath, TraceResult
+    from ko_tui.backend.paths.trace.model import TraceResult
 
 _OPTION_SHORTCUTS = {  # the shortcut of the trace screen that does the same as an option
     "--backend": "edit",
     "--ovs": "openflow",
+    "--probe": "probe",
     "--reply": "reply",
     "--why-not": "why",
 }
 _OPTION = regex(rf"(?:{'|'.join(_OPTION_SHORTCUTS)}|--ct)(?![\w-])|--engine ")
 
 
-def verdict_line(explained: ExplainedTrace, return_path: ReturnPath | None = None) -> Line:
-    """Return the verdict after its sign, and the closest flows of a drop.
-
-    A lost reply makes it a warning, and so does a policy that is not in force.
-    """
-    is_reply_lost = bool(return_path and return_path.why)
-    is_warning = is_reply_lost or (explained.skips_policy and explained.arrives)
-    sign, tone = _verdict_sign(Verdict.PARTLY if is_warning else explained.verdict)
-    verdict, detail = verdict_sentences(explained)
-    line: list[Piece] = [(f"{sign} {verdict}", tone)]
-    if detail:
-        line.append((f" {detail}", "strong"))
+def outcome_line(result: TraceResult) -> Line:
+    """Return the headline of a connection, and the closest flows of a drop that has no other cause."""
+    explained = result.whole
+    text, tone = outcome_piece(result.outcome, result.headline)
+    line: list[Piece] = [(text, "warn" if explained.skips_policy and result.works else tone)]
+    if explained.why and not explained.cause and explained.rule_verdict is None:
+        line.append((f" {visible(explained.why)}", "strong"))
     return line
 
 
-def _verdict_sign(verdict: Verdict) -> Piece:
-    signs = glyphs()
-    by_verdict: dict[Verdict, Piece] = {
-        Verdict.DELIVERED: (signs.ok, "good"),
-        Verdict.REPLIED: (signs.ok, "good"),
-        Verdict.DROPPED: (signs.bad, "bad"),
-        Verdict.LEFT: (signs.arrow, "accent"),
-        Verdict.PARTLY: (signs.warn, "warn"),
-    }
-    return by_verdict.get(verdict, (signs.unknown, "warn"))
-
-
-def verdict_sentences(explained: ExplainedTrace) -> tuple[str, str]:
-    """Return the headline and "". If only the closest flows explain a drop, return its place and those flows."""
-    outcome = main_outcome(explained.trace)
-    has_other_cause = bool(explained.cause) or explained.rule_verdict is not None
-    if not explained.why or has_other_cause or outcome is None or outcome.decided is None:
-        return visible(explained.headline), ""
-    place = tr("Dropped on {datapath} in {stage}.", datapath=outcome.datapath, stage=outcome.decided.name)
-    return visible(place), visible(explained.why)
-
-
-def return_path_piece(return_path: ReturnPath) -> Piece:
-    """Return whether the reply arrives, and why not."""
-    if return_path.why:
-        return f"{glyphs().bad} {visible(tr('Reply is lost: {reason}', reason=return_path.why))}", "bad"
-    return f"{glyphs().ok} {tr('Return path OK.')}", "good"
+def verdict_line(explained: ExplainedTrace) -> Line:
+    """Return what the flows do with a single packet, which is not traced as a connection."""
+    is_known = explained.verdict not in (Verdict.UNKNOWN, Verdict.CONTROLLER)
+    passes = explained.verdict not in (Verdict.DROPPED, Verdict.PARTLY)
+    return [outcome_piece(Outcome.of(passes if is_known else None), explained.headline)]
 
 
 def note_lines(explained: ExplainedTrace) -> list[Line]:

@@ -344,7 +344,7 @@ class BuilderScreen(FormScreen):
             )
 
         def open_result(result: TraceResult) -> None:
-            remember_trace(self, request, str(result.whole.verdict))
+            remember_trace(self, request, result.outcome)
             self.mark_loaded(self.count_text, self.taken_at or None)
             if self.edited is None:
                 self.navigator.forward_to(TraceScreen(result))

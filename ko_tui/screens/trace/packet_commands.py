@@ -156,5 +156,5 @@ class PacketCommands:
 
     def take_name(self, name: str) -> None:
         result = self._screen.result
-        remember_trace(self._screen, result.plan.request, str(result.whole.verdict), name=name)
+        remember_trace(self._screen, result.plan.request, result.outcome, name=name)
         self._notices.show(tr("Saved as {name!r}; the trace form lists it first.", name=name), "good")

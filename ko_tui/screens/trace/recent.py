@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from ko_tui.i18n import N_, tr
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_text
@@ -15,15 +15,11 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.request import TraceRequest
 
 MAX_LISTED = 100
-_VERDICT_LABELS = {
-    "controller": N_("unknown"),
-    "left": N_("leaves OVN"),
-}  # other verdicts are their own label
 
 
-def remember_trace(screen: WorkerScreen, request: TraceRequest, verdict: str, **more: str) -> None:
+def remember_trace(screen: WorkerScreen, request: TraceRequest, outcome: Outcome, **more: str) -> None:
     """Add a trace to the history of the open cluster."""
-    screen.ko.trace_history.add(request.line(), verdict=verdict, cluster=_cluster_name(screen), **more)
+    screen.ko.trace_history.add(request.line(), outcome=str(outcome), cluster=_cluster_name(screen), **more)
 
 
 def recent_traces(screen: WorkerScreen) -> list[ChoiceItem]:
@@ -37,9 +33,9 @@ def recent_traces(screen: WorkerScreen) -> list[ChoiceItem]:
 
 def _choice(entry: Mapping[str, Any]) -> ChoiceItem:
     line = str(entry["line"])
-    verdict = str(entry.get("verdict", ""))
+    label = next((outcome.label for outcome in Outcome if outcome == entry.get("outcome")), "")
     age = age_text(from_recorded(float(entry.get("at", 0))))
-    summary = f"{tr(_VERDICT_LABELS.get(verdict, verdict))} {age}"
+    summary = f"{label} {age}"
     if name := entry.get("name"):
         return ChoiceItem(line, str(name), f"{summary}  {line}", "accent")
     return ChoiceItem(line, line, summary, "name")

@@ -13,7 +13,7 @@ from ko_tui.backend.commands.trace.command import with_openflow, with_round_trip
 from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.replay import replay_trace
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.render.trace import export
@@ -66,10 +66,8 @@ class VerdictScreen(BaseScreen):
         def add(checked: TraceResult) -> None:
             datapath = self.result.datapath  # it may have arrived meanwhile
             self.result = with_openflow(checked, datapath) if datapath and not checked.datapath else checked
-            if checked.return_path is not None and checked.return_path.why:
-                remember_trace(self, result.plan.request, N_("reply lost"))
-            elif result.works and checked.works is False:
-                remember_trace(self, result.plan.request, N_("dropped"))
+            if checked.outcome is not result.outcome:
+                remember_trace(self, result.plan.request, checked.outcome)
             self.show_verdict()
             then(result)
 

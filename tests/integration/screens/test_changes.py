@@ -52,7 +52,7 @@ async def test_changes_with_their_effect(running: Running, size: tuple[int, int]
 async def test_since_when_a_traced_connection_is_broken(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.command("trace default/client prod/api-6b9f7 tcp 80")
-        await driven.sees("OVN allows it to reach prod/api-6b9f7")
+        await driven.sees("OVN forwards it to prod/api-6b9f7")
         await driven.press("J")
         await driven.sees("Broken since", "now allows TCP 8080", "not reached")
         await driven.press("left")
@@ -137,7 +137,7 @@ async def test_all_screens_go_back_in_time_and_return(running: Running) -> None:
         await driven.command("at 12h")
         await driven.until(lambda: driven.app.session_holder.opened is not driven.app.session_holder.present)
         await driven.traced("default/client svc/default/empty tcp 80")
-        await driven.sees("OVN allows it to reach 2 of 2 endpoints")
+        await driven.sees("OVN forwards it to 2 of 2 endpoints")
         await driven.sees("PAST")
         await driven.press("1")
         await driven.sees("PAST", ":at returns to now", "not recorded")

@@ -107,4 +107,4 @@ async def test_a_rule_shows_its_connections_and_traces_one(running: Running) -> 
         await driven.sees("from role=client in default to prod/api-6b9f7")
         await driven.press("t")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        await driven.sees("OVN allows it to reach prod/api-6b9f7")
+        await driven.sees("OVN forwards it to prod/api-6b9f7")

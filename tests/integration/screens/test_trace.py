@@ -519,11 +519,11 @@ async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) ->
 async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         first = await driven.traced("default/client default/server icmp")
-        await driven.sees("OVN allows it to reach default/server", "Return path OK.")
+        await driven.sees("OVN forwards it to default/server", "Return path OK.")
         assert first.result.return_path is not None
         await driven.press("b")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
-        await driven.sees("OVN allows it to reach default/client", "reply")
+        await driven.sees("OVN forwards it to default/client", "reply")
         assert [m.topic for m in driven.heard(TaskResult)].count("trace") == 1  # it was there already
 
 
@@ -531,7 +531,7 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
 async def test_a_lost_reply_is_told_beside_the_verdict(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.traced("default/dhcp-pod default/web-0 icmp")
-        await driven.sees("OVN allows it to reach default/web-0", "Reply is lost", "203.0.113.1")
+        await driven.sees("OVN forwards it to default/web-0", "Reply is lost", "203.0.113.1")
 
 
 @pytest.mark.slow
@@ -544,7 +544,7 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
         await driven.paste(" default/client default/server icmp")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "a result")
-        await driven.sees("OVN allows it to reach default/server")
+        await driven.sees("OVN forwards it to default/server")
 
 
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:

@@ -53,7 +53,7 @@ def test_unreadable_text_beside_an_output_is_a_finding():
 def test_a_trace_is_explained(explain):
     status, out, _ = explain(given=traces("25.03.3")["trace-svc-dns-udp"])
     assert status == 0
-    assert out.startswith("✔ OVN allows it to reach coredns-")
+    assert out.startswith("✔ OVN forwards it to coredns-")
     assert "Table  ls_in_lb: Picks an endpoint" in out
     assert "Sets   reg0[2]=1" in out
     assert not any(line != line.rstrip() for line in out.splitlines())

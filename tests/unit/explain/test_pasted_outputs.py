@@ -65,8 +65,8 @@ def explain(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
         ("trimmed-by-hand", "Dropped on priv-net in ls_out_acl_eval: subnet priv-net is private"),
         ("old-acl-drop", "Dropped on net-o in ls_in_acl"),
         ("redacted-router", "Dropped on CUSTOMER-ROUTER in lr_in_ip_routing: no route."),
-        ("minimal-delivered", "OVN allows it to reach b."),
-        ("summary-delivered", "OVN allows it to reach b."),
+        ("minimal-delivered", "OVN forwards it to b."),
+        ("summary-delivered", "OVN forwards it to b."),
         ("gateway-snat", "No verdict: ovn-trace stops at the source NAT of router gr"),
         ("gateway-snat-summary", "No verdict: ovn-trace stops at the source NAT of router gr"),
         ("summary-arp-reply", "OVN answered client.default"),
@@ -222,7 +222,7 @@ def test_each_trace_of_a_text_has_its_verdict(explain: Explain) -> None:
     head = explain("before-and-after").partition("\n\n")[0]
     assert "tcp 10.55.0.10:10000 -> 10.55.0.20:8080\n" in head
     assert "Dropped on blue-net in ls_out_acl" in head
-    assert "OVN allows it to reach cart-5.shop" in head
+    assert "OVN forwards it to cart-5.shop" in head
 
 
 def test_json_holds_every_output(explain: Explain) -> None:
@@ -277,7 +277,7 @@ def test_a_text_without_prompts_is_one_section() -> None:
 
 def test_an_error_in_place_of_a_trace_is_told(explain: Explain) -> None:
     head = explain("ko-trace-switch-error").partition("\n\n")[0]
-    assert "OVN allows it to reach c.d" in head
+    assert "OVN forwards it to c.d" in head
     assert "The trace shows no result: ovs-appctl:" in head
 
 
@@ -297,7 +297,7 @@ def test_another_bridge_on_the_way_has_no_tables_of_ovn(explain: Explain) -> Non
 def test_a_diff_is_two_traces(explain: Explain) -> None:
     head = explain("diff-of-two-traces").partition("\n\n")[0]
     assert "This is a diff of two traces" in head
-    assert "OVN allows it to reach cart-5.shop" in head
+    assert "OVN forwards it to cart-5.shop" in head
     assert "blocked by NetworkPolicy bank/onlyfriends" in head
 
 

@@ -70,7 +70,7 @@ def test_headline_says_the_verdict(version):
     with (FIXTURES / "traces" / "verdicts.tsv").open() as file:
         rows = [row for row in csv.reader(file, delimiter="\t") if row[0] == version]
     openings = {
-        "delivered": "OVN allows it to reach",
+        "delivered": "OVN forwards it to",
         "dropped": ("Dropped", "Rejected"),
         "replied": "OVN answered",
         "controller": "Sent to ovn-controller",
@@ -177,7 +177,7 @@ def test_kubernetes_names_come_from_rows_first():
     pod = ObjectRef("Pod", "dns", namespace="kube-system")
     ports = dict.fromkeys(explained("trace-svc-dns-udp").trace.outputs, pod)
     made = explained("trace-svc-dns-udp", names=ObjectNames(ports=ports))
-    assert made.headline == "OVN allows it to reach kube-system/dns."
+    assert made.headline == "OVN forwards it to kube-system/dns."
 
 
 def test_errors_are_said():

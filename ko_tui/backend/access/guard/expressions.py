@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.access.guard import batch, tables
+from ko_tui.backend.access.guard import batch, probe, tables
 from ko_tui.backend.access.guard.arguments import OptionPatterns
 
 SEPARATOR = "\x1f"
@@ -49,6 +49,16 @@ def read_only_patterns() -> list[ArgvPattern]:
 def capture_pattern() -> ArgvPattern:
     """Return the pattern for tcpdump, in the network of the container or of a pod."""
     return ArgvPattern(f"^{_TIMEOUT}{_NETNS}tcpdump{_tail(tables.OPTIONS['tcpdump'])}$", ("tcpdump",))
+
+
+def probe_pattern() -> ArgvPattern:
+    """Return the pattern for ``trace --probe``.
+
+    An expression for its script would be costly. It is compared as a word, which fits in only one position.
+    """
+    python, options, script = probe.PROGRAM
+    words = _words(tables.FixedCommand((python, options, _OPERAND, *probe.ARGUMENTS)))
+    return ArgvPattern(f"^{_TIMEOUT}{_NETNS}{words}$", (script,))
 
 
 def _select_query() -> str:

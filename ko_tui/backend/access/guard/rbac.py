@@ -13,13 +13,18 @@ from typing import Literal
 import yaml
 
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT
-from ko_tui.backend.access.guard.expressions import ArgvPattern, capture_pattern, read_only_patterns
+from ko_tui.backend.access.guard.expressions import (
+    ArgvPattern,
+    capture_pattern,
+    probe_pattern,
+    read_only_patterns,
+)
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import JsonObject
 from ko_tui.util.files import fill_manifests
 
-Profile = Literal["read-only", "capture", "operator"]
-PROFILES: tuple[Profile, ...] = ("read-only", "capture", "operator")
+Profile = Literal["read-only", "capture", "probe", "operator"]
+PROFILES: tuple[Profile, ...] = ("read-only", "capture", "probe", "operator")
 # Kinds of kubeovn.io that ko-tui shows in addition to KINDS.
 OTHER_KINDS = ("dnsnameresolvers",)
 
@@ -50,7 +55,9 @@ def rbac_objects(
     group = group or f"ko-tui:{profile}"
     plurals = [kind.resource.plural for kind in KINDS.values() if kind.resource.group == "kubeovn.io"]
     patterns = read_only_patterns()
-    if profile == "capture":
+    if profile == "probe":
+        patterns.insert(0, probe_pattern())
+    if profile in ("capture", "probe"):
         patterns.append(capture_pattern())
     *roles, operator_rules, central_role, central_binding, central_operator_rules, policy, policy_binding = (
         fill_manifests(

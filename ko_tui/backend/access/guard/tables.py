@@ -8,6 +8,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from ko_tui.backend.access.guard import probe
 from ko_tui.backend.access.guard.arguments import OptionPatterns
 from ko_tui.util.data_files import load_toml
 
@@ -152,6 +153,8 @@ SMALL_READS = (
     *(_read_fixed(words, in_pods=True) for words in _ALLOWED["small_reads_in_pods"]),
     _LIST_NFT_TABLES,
 )
+PROBE = FixedCommand((*map(re.escape, probe.PROGRAM), *probe.ARGUMENTS), probe=True, in_pods=True)
+"""It is not among FIXED, which the read-only profile admits."""
 PINGER = "/kube-ovn/kube-ovn-pinger"
 PINGER_OPTIONS: list[str] = _ALLOWED["pinger"]
 
@@ -161,7 +164,7 @@ def find_fixed(argv: Sequence[str]) -> FixedCommand | None:
     if argv and argv[0] == PINGER:
         is_allowed = "--mode=job" in argv and all(map(_is_pinger_option, argv[1:]))
         return FixedCommand((PINGER,), probe=True) if is_allowed else None
-    return next((command for command in FIXED if command.matches(argv)), None)
+    return next((command for command in (*FIXED, PROBE) if command.matches(argv)), None)
 
 
 def _is_pinger_option(argument: str) -> bool:

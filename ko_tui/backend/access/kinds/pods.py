@@ -19,6 +19,7 @@ _NO_RESTART = N_("A new pod with this annotation gets no network.")
 
 class DnsConfig(Part, frozen=True):
     nameservers: tuple[str, ...] = ()
+    searches: tuple[str, ...] = ()
 
 
 class PodSpec(Part, frozen=True):

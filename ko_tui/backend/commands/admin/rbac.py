@@ -23,6 +23,7 @@ class Rbac(Query[TextResult], frozen=True):
 
     read_only: Annotated[bool, option("read-only access (the default)", exclusive=True)] = False
     capture: Annotated[bool, option("read-only access, and packet captures", exclusive=True)] = False
+    probe: Annotated[bool, option("also packet captures and trace --probe", exclusive=True)] = False
     operator: Annotated[
         bool, option("also restart, kick, restore, perf and diagnose with probes", exclusive=True)
     ] = False
@@ -35,6 +36,8 @@ class Rbac(Query[TextResult], frozen=True):
     def profile(self) -> Profile:
         if self.operator:
             return "operator"
+        if self.probe:
+            return "probe"
         return "capture" if self.capture else "read-only"
 
     def uses_cluster(self, options: SessionOptions) -> bool:

@@ -27,6 +27,7 @@ from ko_tui.backend.model.facts.manifests import manifest_of
 from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import find_destination, find_source
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.writers.manifests import LEFT_OUT, ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.network.writers.notes import install_notes
 from ko_tui.backend.paths.diagnosis.cause import Blocker
@@ -134,6 +135,7 @@ class FixResult(Result, frozen=True):
 
     request: TraceRequest
     works: bool | None
+    outcome: Outcome
     reason: str
     cause: str
     next_steps: Sequence[str] = ()
@@ -167,6 +169,7 @@ def find_repairs(cluster: Cluster, copy: DatabaseCopy, request: TraceRequest) ->
     return FixResult(
         request,
         works=reach.reached,
+        outcome=Outcome.of(reach.reached, is_by_policy=reach.is_by_policy),
         reason=reach.key,
         cause=reach.why,
         next_steps=() if reach.reached or repairs else _next_steps(cluster, request),

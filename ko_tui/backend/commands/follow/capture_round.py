@@ -43,6 +43,7 @@ class RoundOptions(Struct, frozen=True):
     seconds: float | None = None  # None: until there are enough packets
     on_text: OnText = quiet
     on_counts: Callable[[Sequence[PathCapture]], None] = quiet
+    connect: Callable[[], None] | None = None  # makes real connections; the round ends when it returns
 
 
 class CaptureRound:
@@ -108,6 +109,9 @@ class CaptureRound:
         self._start = time.monotonic()
         if self._probe.count:
             self._send_probe(delay)
+        elif self._options.connect:
+            self._options.connect()
+            self._wait(lambda: False, _TRANSIT_SECONDS + delay)
         else:
             self._wait_for_traffic()
         self._end = time.monotonic()

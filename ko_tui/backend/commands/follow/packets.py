@@ -76,6 +76,7 @@ def follow(
     result: TraceResult,
     *,
     probe: bool = False,
+    connect: Callable[[], None] | None = None,
     seconds: float | None = None,
     cancel: Cancel | None = None,
     on_text: OnText = quiet,
@@ -84,7 +85,8 @@ def follow(
     """Count the packets of a traced connection. Return a path for each endpoint that got packets, and at least one.
 
     With ``probe`` it sends packets itself. ``seconds`` limits the wait; None waits until there are enough packets.
-    ``on_counts`` gets the counts whenever they change. Raises ClusterError.
+    ``on_counts`` gets the counts whenever they change. ``connect`` is called once, while the captures run.
+    Raises ClusterError.
     """
     require_live_cluster(cluster)
     if probe:
@@ -102,7 +104,8 @@ def follow(
     if finding := _check_source_port(paths[0], nodes, probe):
         return (PathCapture(result, paths[0].points[:1], loss=Gap().caused_by(finding)),)
 
-    options = RoundOptions(seconds, on_text, on_counts)
+    options = RoundOptions(seconds, on_text, on_counts, connect)
+    is_single_round = any((probe, seconds, connect))
     if probe:
         captured = _capture_probe(nodes, paths, options)
         rate = None
@@ -110,10 +113,10 @@ def follow(
         captured, rate = _capture_traffic(nodes, paths, options)
     if cancel.cancelled:
         return tuple(captured)
-    if not (probe or seconds) and _has_new_endpoints(result, paths):
+    if not is_single_round and _has_new_endpoints(result, paths):
         return follow(cluster, result, cancel=cancel, on_text=on_text, on_counts=on_counts)
     _conclude(captured, nodes, rate)
-    return tuple(captured if probe or seconds else _search_replies(captured[0], nodes, options) or captured)
+    return tuple(captured if is_single_round else _search_replies(captured[0], nodes, options) or captured)
 
 
 def _search_replies(path: PathCapture, watched: WatchedNodes, options: RoundOptions) -> list[PathCapture]:
@@ -169,7 +172,7 @@ def _capture_traffic(
     while True:
         capture_round = CaptureRound(nodes, paths, options, rate=rate)
         captured = capture_round.run()
-        if capture_round.next_rate is None or nodes.evidence.cancel.cancelled:
+        if capture_round.next_rate is None or options.connect or nodes.evidence.cancel.cancelled:
             return captured, rate
         rate = capture_round.next_rate
 

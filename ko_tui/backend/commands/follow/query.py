@@ -30,26 +30,17 @@ from ko_tui.backend.commands.query import (
 from ko_tui.backend.commands.trace.ping_note import note_ping
 from ko_tui.backend.commands.trace.workloads import with_chosen_pods
 from ko_tui.backend.model.finding import Finding, Severity, unread
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
+from ko_tui.backend.paths.trace.real_packets import PointCounts
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
 
 _MAX_SECONDS = 300
-
-
-class PointCounts(Struct, frozen=True):
-    """The packets at one point of a path. The counts are None if its node could not be watched."""
-
-    kind: str
-    node: str
-    name: str | None
-    interface: str | None
-    requests: int | None
-    replies: int | None
 
 
 class PathCounts(Struct, frozen=True):
@@ -72,6 +63,7 @@ class FollowResult(Result, frozen=True):
     It is None if none was seen, if some are missing without proof of a loss, or if a kernel could not be read.
     """
 
+    outcome: Outcome
     paths: Sequence[PathCounts]
     captures: Sequence[PathCapture]  # the same paths, with every packet
 
@@ -135,7 +127,13 @@ class Follow(Query[FollowResult], frozen=True):
 def follow_result(paths: Sequence[PathCapture]) -> FollowResult:
     """Return the counts, the findings and the verdict of finished captures."""
     findings = [finding for path in paths for finding in _findings(path)]
-    return FollowResult([_path_counts(path) for path in paths], paths, ok=_arrives(paths), findings=findings)
+    return FollowResult(
+        outcome_of(paths),
+        [_path_counts(path) for path in paths],
+        paths,
+        ok=_arrives(paths),
+        findings=findings,
+    )
 
 
 @question()
@@ -149,6 +147,17 @@ def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> 
         return trace_whole_path(cluster, plan, cancel=cancel)
     except ClusterError as error:
         return TraceResult.untraced(cluster, plan, error.what)
+
+
+def outcome_of(paths: Sequence[PathCapture]) -> Outcome:
+    """Return the outcome of finished captures. Only replies to the source's own packets show a delivery."""
+    used = [path for path in paths if path.sent]
+    losses = [path for path in paths if path.loss or path.refused]
+    return Outcome.of(
+        _arrives(paths),
+        is_end_to_end=all(path.replies[path.watched[0]] and not path.probe_packets for path in used),
+        is_by_policy=all(path.result.outcome is Outcome.BLOCKED for path in losses),
+    )
 
 
 def _arrives(paths: Sequence[PathCapture]) -> bool | None:
@@ -176,9 +185,10 @@ def _findings(path: PathCapture) -> Iterator[Finding]:
     yield from path.unread
 
 
-def _path_counts(path: PathCapture) -> PathCounts:
+def point_counts(path: PathCapture) -> list[PointCounts]:
+    """Return the number of packets at each point of a path."""
     watched = path.watched if path.requests else []
-    points = [
+    return [
         PointCounts(
             point.kind,
             point.node,
@@ -189,11 +199,14 @@ def _path_counts(path: PathCapture) -> PathCounts:
         )
         for index, point in enumerate(path.points)
     ]
+
+
+def _path_counts(path: PathCapture) -> PathCounts:
     return PathCounts(
         packet=path.line,
         seconds=round(path.seconds, 1),
         probed=path.probe_packets,
-        points=points,
+        points=point_counts(path),
         loss=path.loss,
         refused=path.refused,
         unexpected_delivery=path.unexpected_delivery,

@@ -36,7 +36,6 @@ from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.node_limit import MAX_NODES
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.backend.paths.reach.intent import is_blocked_by_policy
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.tracer import TargetPort
@@ -210,7 +209,7 @@ class _Targets:
             )
         if counter.done < counter.count:
             raise RequestCancelledError(tr("Stopped before the result was complete."))
-        is_degraded = any(result.partly and not is_blocked_by_policy(result) for result in results)
+        is_degraded = any(result.partly and not result.is_by_policy for result in results)
         if is_degraded and self._finds_more_faults(
             destination
         ):  # the remaining endpoints decide about an outage
@@ -260,7 +259,7 @@ class _Targets:
             request.destination,
             str(request.protocol),
             request.dst_port,
-            is_intended=is_blocked_by_policy(result),
+            is_intended=result.is_by_policy,
             is_partial=result.partly,
             ends=self._ends(result, destination),
         )

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import kubectl_line
+from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend
@@ -25,7 +26,9 @@ from ko_tui.backend.commands.trace.reports import (
 )
 from ko_tui.backend.commands.trace.workloads import with_chosen_pods
 from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, NextStep
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
@@ -82,8 +85,6 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         frontend.note(note.title)  # the output looks like that of ovn-trace
     if query.compare:
         return _compare(cluster, result, query.compare, cancel)
-    if query.is_round_trip:
-        result = with_round_trip(cluster, result, cancel, frontend, ovn_only=query.ovn_only)
     return _report(query, cluster, _with_options(query, cluster, result, cancel, frontend), cancel)
 
 
@@ -100,7 +101,24 @@ def with_round_trip(
             trace = with_whole_connection(cluster, trace)
         return trace if trace.flows.steps else with_address_resolution(cluster, trace)
 
-    return with_name_lookup(cluster, complete(result), complete, frontend)
+    result = with_name_lookup(cluster, complete(result), complete, frontend)
+    return _with_probe_offer(result) if cluster.live and cluster.options.mode != STRICT else result
+
+
+def _with_probe_offer(result: TraceResult) -> TraceResult:
+    client = result.plan.client
+    if result.works is not None or not result.plan.can_be_probed or client.vm or not client.node:
+        return result
+    diagnosis = result.parts[-1].diagnosis
+    steps = (NextStep(OFFER_PROBE, tr("Try it for real with --probe.")), *diagnosis.next_steps)
+    offering = replace(
+        result.parts[-1], packet_diagnosis=replace(diagnosis, next_steps=steps), return_path=None
+    )
+    return (
+        replace(result, continued=replace(result.continued, result=offering))
+        if result.continued
+        else offering
+    )
 
 
 def _unsent(error: KoError) -> UnsentReport:
@@ -108,7 +126,10 @@ def _unsent(error: KoError) -> UnsentReport:
     verdict = Verdict.DROPPED if error.exit_code == 1 else Verdict.UNKNOWN
     finding = verdict_finding(error.reason, verdict, error.what, error.next_step)
     ok = False if verdict is Verdict.DROPPED else None
-    return UnsentReport(verdict, error.reason, error.what, ok=ok, findings=[finding])
+    outcome = Outcome.of(ok)
+    return UnsentReport(
+        outcome, verdict, error.reason, outcome.headline(error.what), ok=ok, findings=[finding]
+    )
 
 
 def _plan_report(cluster: Cluster, plan: TracePlan) -> PlanReport:
@@ -139,7 +160,9 @@ def _compare(cluster: Cluster, first: TraceResult, other_packet: str, cancel: Ca
 def _with_options(
     query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend
 ) -> TraceResult:
-    """Return the trace with what ``--reply``, ``--verbose`` and ``--ovs`` add."""
+    """Return the trace with the rest of its connection, and with what the options add."""
+    if query.is_round_trip:
+        result = with_round_trip(cluster, result, cancel, frontend, ovn_only=query.ovn_only)
     if query.reply:
         result = trace_whole_reply(cluster, result, cancel=cancel)
     if query.verbose:
@@ -149,6 +172,11 @@ def _with_options(
         from ko_tui.backend.paths.trace.ofproto import trace_datapath  # loads the parsers of OpenFlow
 
         result = with_openflow(result, trace_datapath(cluster, result, cancel=cancel))
+    if query.probe:
+        from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
+
+        with frontend.interruptible(tr("stopping")):
+            return with_probe(cluster, result, cancel, frontend.note)
     return result
 
 

@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.paths.diagnosis.model import NextStep
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, NextStep
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
@@ -24,7 +24,8 @@ from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.verdict import Verdict
 
 NOT_CHECKED = N_("the DNS lookup is not checked. To check it for a client: ko-tui why POD")
-_DNS_SERVICE = "svc/kube-system/kube-dns"
+DNS_LOOKUP = "dns_lookup"
+DNS_SERVICE = "svc/kube-system/kube-dns"
 
 
 @trace_check
@@ -32,23 +33,21 @@ def with_name_lookup(
     cluster: Cluster, result: TraceResult, complete: Callable[[TraceResult], TraceResult], frontend: Frontend
 ) -> TraceResult:
     """Return the trace of a working connection to a host name, with a warning if the client cannot reach DNS."""
-    if not result.plan.request.by_hostname or not result.works:
+    if not result.plan.request.hostname or not result.works:
         return result
     client = result.plan.client
     lookup = read_or(None, _trace_lookup, cluster, client, complete)
+    if result.flows.steps and (lookup is None or lookup.works is None):
+        return _without_lookup(result)
     if lookup is None or lookup.works is None or lookup.whole.verdict is Verdict.LEFT:
-        if result.is_end_to_end:
-            return _without_lookup(result)
         frontend.note(tr(NOT_CHECKED))
-        return result
+        return replace(result, is_end_to_end=False)
     server = lookup.plan.request.destination
     text = f"{lookup.plan.dialled}: {tr('reachable') if lookup.works else lookup.whole.headline}"
     step = PathStep("dns", client.key, text, "plain" if lookup.works else "drop")
-    if lookup.works and result.is_end_to_end and not lookup.is_end_to_end:
-        return _without_lookup(result)
     result = _with_step(result, step)
     if lookup.works:
-        return result
+        return replace(result, is_end_to_end=result.is_end_to_end and lookup.is_end_to_end)
     title = tr("The address is reachable, but {pod} cannot reach DNS.", pod=client.key)
     if lookup.whole.verdict is Verdict.PARTLY:
         title = tr("The address is reachable, but {pod} reaches only some DNS servers.", pod=client.key)
@@ -56,8 +55,8 @@ def with_name_lookup(
     advice = tr("Trace the lookup: {command}", command=command)
     if result.return_path is not None:
         result = replace(result, return_path=replace(result.return_path, next_steps=()))
-    diagnosis = replace(result.packet_diagnosis, next_steps=(NextStep("dns_lookup", advice),))
-    finding = verdict_finding("dns_lookup", Verdict.PARTLY, title, advice)
+    diagnosis = replace(result.packet_diagnosis, next_steps=(NextStep(DNS_LOOKUP, advice),))
+    finding = verdict_finding(DNS_LOOKUP, Verdict.PARTLY, title, advice)
     return replace(result, packet_diagnosis=diagnosis, is_end_to_end=False).with_verdict(finding)
 
 
@@ -66,10 +65,10 @@ def _with_step(result: TraceResult, step: PathStep) -> TraceResult:
 
 
 def _without_lookup(result: TraceResult) -> TraceResult:
-    """Limit the verdict on a whole connection to its address."""
+    """Return a working connection as not checked, because its lookup is."""
     step = PathStep("dns", result.plan.client.key, tr("not read up to the name server"), "unread")
-    title = tr("The address is reachable. The DNS lookup is not verified.")
-    finding = verdict_finding("delivered", Verdict.DELIVERED, title)
+    title = tr("The DNS lookup was not read to its end. The address is reachable.")
+    finding = verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title)
     return replace(_with_step(result, step), is_end_to_end=False).with_verdict(finding)
 
 
@@ -79,8 +78,8 @@ def _trace_lookup(
     """Return the trace to the first name server of a pod; None if it has those of its node. Raises KoError."""
     if client.kind not in ("pod", "attachment") or client.host_network:
         return None
-    server = _DNS_SERVICE if client.resolver in ("", CLUSTER_DNS) else client.resolver
-    if server != _DNS_SERVICE and not is_address(server):
+    server = DNS_SERVICE if client.resolver in ("", CLUSTER_DNS) else client.resolver
+    if server != DNS_SERVICE and not is_address(server):
         return None
     plan = make_plan(cluster, TraceRequest(client.pod_key, server, Protocol.UDP, 53, engine="local"))
     return complete(trace_whole_path(cluster, plan))

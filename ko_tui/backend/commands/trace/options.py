@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Annotated, ClassVar, Literal
 
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.commands.query import ClusterOption, Query, connection_argument, option
+from ko_tui.backend.commands.query import ClusterOption, Live, Need, Probe, Query, connection_argument, option
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.paths.trace.request import (
     GRAMMAR,
@@ -25,20 +26,18 @@ _OFFLINE = N_("offline, on a saved SB database")
 class TraceOptions(Query[AnyTraceReport], frozen=True):
     """Trace a connection and explain every stage. The arguments of kubectl ko trace also work. To set other
     fields of the packet, add words such as family=6, src-ip=IP, src-port=PORT, src-mac=MAC, ttl=1 or tcp-flags=syn,ack.
-    Exit status 0: delivered, or OVN allows it; 1: the connection fails, or --ovs or --compare found a difference;
-    3: unknown."""
+    Exit status 0: Delivered or Allowed; 1: Blocked or Fails, or --compare found a difference; 3: Not checked."""
 
     words: Annotated[tuple[str, ...], connection_argument("SOURCE DESTINATION [MAC] [PROTOCOL [PORT]]")] = ()
 
     verbose: Annotated[bool, option("also print each stage and the commands that ran", "-v")] = False
     why_not: Annotated[bool, option("for a drop: list the flows that nearly matched")] = False
+    probe: Annotated[bool, option("try it from the source: a TCP handshake, a ping or a DNS query")] = False
 
     raw: Annotated[
         bool, option("print the raw output of ovn-trace, and with --ovs of ofproto/trace", group=_VIEWS)
     ] = False
-    ovs: Annotated[
-        bool, option("print each OpenFlow lookup on the nodes; exit 1 if one differs", group=_VIEWS)
-    ] = False
+    ovs: Annotated[bool, option("print each OpenFlow lookup on the nodes", group=_VIEWS)] = False
     reply: Annotated[bool, option("trace the reply instead of the request", group=_VIEWS)] = False
     compare: Annotated[
         str,
@@ -112,7 +111,17 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     def streams(self) -> bool:
         return bool(self.batch)
 
+    def needs(self) -> Iterator[Need]:
+        if self.probe:
+            yield Live("trace --probe")
+            yield Probe(tr("trace --probe sends packets"))
+
     def validate(self, options: SessionOptions) -> None:
+        if self.probe and (self.is_offline or self.plan or self.ovn_only or not self.is_round_trip):
+            raise UsageError(
+                tr("--probe tries a whole connection."),
+                tr("Omit --raw, --reply, --compare, --plan, --ovn-only, --microflow and --batch."),
+            )
         if not self.is_offline:
             check_request(self.request(options.namespace))
         elif self.ovs:

@@ -21,14 +21,11 @@ from ko_tui.backend.commands.trace.reports import (
     TraceReport,
 )
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.paths.diagnosis.model import LOST_REPLY
+from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.paths.trace.model import Continuation, ReturnPath, TraceResult
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.to_json import to_json
-from ko_tui.ovn.verdict import Verdict
 
 
 def trace_report(result: TraceResult, info: SourceInfo | None, taken_at: float) -> TraceReport:
@@ -41,16 +38,14 @@ def trace_report(result: TraceResult, info: SourceInfo | None, taken_at: float) 
     fields = explained_fields(result.whole)
     fields["flow"] = result.flows.trace.flow
     fields["commands"] = _commands(run for part in parts for run in part.commands)
-    findings = _findings(result)
-    if lost_reply := _lost_reply(path):
-        fields["headline"] = lost_reply.title
-        findings.insert(0, lost_reply)
-    nodes_differ = result.datapath is not None and bool(result.datapath.findings)
+    fields["headline"] = result.headline
     return TraceReport(
-        ok=False if nodes_differ else result.works,
-        findings=findings,
-        reason=LOST_REPLY if lost_reply else _reason_key(result),
-        scope="end_to_end" if result.is_end_to_end else "ovn",
+        ok=result.works,
+        findings=[*filter(None, [result.lost_reply]), *_findings(result)],
+        outcome=result.outcome,
+        reason=LOST_REPLY if result.lost_reply else _reason_key(result),
+        attempt=result.attempt or UNSET,
+        counts=result.counts or UNSET,
         steps=result.whole.steps,
         traced=_origin(result, info, taken_at),
         continued=_continuation(result.continued),
@@ -72,13 +67,6 @@ def _findings(result: TraceResult) -> list[Finding]:
     """Return the findings of all parts. Those of the last come first, since it decides."""
     diagnoses = (part.diagnosis for part in reversed(result.parts))
     return [finding for diagnosis in diagnoses for finding in (*diagnosis.findings, *diagnosis.causes)]
-
-
-def _lost_reply(path: ReturnPath | None) -> Finding | None:
-    if path is None or not path.why:
-        return None
-    title = tr("OVN allows the request, but the reply is lost: {reason}", reason=path.why)
-    return verdict_finding(LOST_REPLY, Verdict.DROPPED, title)
 
 
 def _reason_key(result: TraceResult) -> str:

@@ -7,11 +7,13 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from msgspec import UNSET, Struct, UnsetType, field
 
-from ko_tui.backend.commands.query import Result, Scope
+from ko_tui.backend.commands.query import Result
 from ko_tui.backend.model.finding import Finding
 
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
+    from ko_tui.backend.model.outcome import Outcome
     from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+    from ko_tui.backend.paths.trace.real_packets import Attempt, PointCounts
     from ko_tui.backend.paths.trace.replay import WhyNot
     from ko_tui.ovn.explain.model import ExplainedTrace, PathStep
     from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
@@ -136,8 +138,10 @@ class FlowsReport(Result, frozen=True, kw_only=True):
 class TraceReport(FlowsReport, frozen=True, kw_only=True):
     """A packet between two endpoints. ``reason`` is the stable key of why it is lost, and "" if it is not."""
 
+    outcome: Outcome
     reason: str
-    scope: Scope
+    attempt: Attempt | UnsetType = UNSET
+    counts: Sequence[PointCounts] | UnsetType = UNSET
     steps: Sequence[PathStep]
     traced: TraceOrigin
     continued: ContinuationRecord | UnsetType = UNSET
@@ -151,6 +155,7 @@ class TraceReport(FlowsReport, frozen=True, kw_only=True):
 class UnsentReport(Result, frozen=True):
     """A packet that its sender does not send, because it has no port or finds no MAC address."""
 
+    outcome: Outcome
     verdict: str
     reason: str
     headline: str

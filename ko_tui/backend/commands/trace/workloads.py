@@ -40,11 +40,11 @@ def with_chosen_pods(
     cluster: Cluster, request: TraceRequest, frontend: Frontend, *, checks_dns: bool = False
 ) -> TraceRequest:
     """Return a request with a pod in place of each workload, and note what its names leave unchecked."""
-    if request.by_hostname and not checks_dns:
+    if request.hostname and not checks_dns:
         frontend.note(tr(NOT_CHECKED))
     if is_address(request.source):
         _note_other_vpcs(cluster, request, frontend)
-    if request.by_hostname:
+    if request.hostname:
         request = replace(request, destination=_resolve_headless(cluster, request.destination, frontend))
     with reporting_both_names(cluster, request):
         return replace(

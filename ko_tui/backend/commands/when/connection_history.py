@@ -27,6 +27,7 @@ from ko_tui.backend.model.facts.controller import service_ranges
 from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.ports.binding import Reserved
 from ko_tui.backend.network.services.proxy import service_proxy
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
@@ -63,6 +64,12 @@ class StateChange(Struct, frozen=True):
     removed_vips: frozenset[str] = frozenset()  # by its cause, unless that was made by hand
     starts_change: bool = False  # its cause is a new change, and not the next step of a rewrite
 
+    @property
+    def outcome(self) -> Outcome:
+        return Outcome.of(
+            self.works, is_by_policy=bool(self.result and self.result.outcome is Outcome.BLOCKED)
+        )
+
 
 class ConnectionHistory(Struct, frozen=True):
     """The states of a connection, newest first. The oldest starts with the log, or when its ports were created."""
@@ -77,6 +84,10 @@ class ConnectionHistory(Struct, frozen=True):
         if not self.present_problems:
             return self.states[0].works
         return False if self.present_problems[0].verdict is Verdict.DROPPED else None
+
+    @property
+    def outcome(self) -> Outcome:
+        return Outcome.of(self.works) if self.present_problems else self.states[0].outcome
 
 
 class _Retrace(FlowUpdate, frozen=True):

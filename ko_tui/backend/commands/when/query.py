@@ -14,7 +14,6 @@ from ko_tui.backend.commands.query import (
     Frontend,
     Query,
     Result,
-    Scope,
     connection_argument,
     option,
 )
@@ -26,6 +25,7 @@ from ko_tui.backend.commands.when.connection_history import (
 )
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
@@ -50,7 +50,7 @@ class WhenResult(Result, frozen=True):
     turns: Sequence[StateEntry]
     history: ConnectionHistory
     now: float
-    scope: Scope = "ovn"
+    outcome: Outcome
 
     not_in_json: ClassVar = ("history", "now")
 
@@ -76,6 +76,7 @@ class When(Query[WhenResult], frozen=True):
             turns=[_state_entry(state) for state in history.states],
             history=history,
             now=cluster_now(cluster),
+            outcome=history.outcome,
             ok=history.works,
             findings=[
                 *history.present_problems,

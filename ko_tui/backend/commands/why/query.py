@@ -67,7 +67,7 @@ from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.selected_pods import why_empty
 from ko_tui.backend.network.subjects import service_subjects
 from ko_tui.backend.network.subnets.manifests import check_applied_subnets
-from ko_tui.errors import UsageError
+from ko_tui.errors import PolicyRefusal, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.arguments import OUTPUT
@@ -273,7 +273,10 @@ def _inside_steps(nics: Sequence[Endpoint], checks: EndpointChecks) -> Iterator[
         yield passed_step("pod.inside", tr("Address inside the pod"), address, address=address)
     for error in checks.result.errors:
         if error.source == INSIDE_PODS and not error.is_error:
-            yield Finding(Severity.SKIPPED, "pod.inside", tr("Address inside the pod"), error.reason)
+            severity = Severity.SKIPPED if isinstance(error.cause, PolicyRefusal) else Severity.UNKNOWN
+            yield Finding(
+                severity, "pod.inside", tr("Address inside the pod"), error.reason, next_step=error.advice
+            )
 
 
 def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]:

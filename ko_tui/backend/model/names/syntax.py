@@ -143,6 +143,12 @@ def is_hostname(text: str) -> bool:
     return "." in name and "/" not in name and not is_address(name)
 
 
+def hostname_of(text: str) -> str:
+    """Return the name that a client would look up for ``NAME[:PORT]`` or a URL; "" if it needs no lookup."""
+    host, _ = _split_url(text) if is_url(text) else split_port(text)
+    return host.partition("@")[0] if is_hostname(text) else ""
+
+
 def is_indirect_name(text: str) -> bool:
     """Return whether a text is a workload, a URL, a DNS name, an address or ``NAME:PORT``, and so not a key."""
     if is_url(text) or is_address(text) or split_port(text)[1]:

@@ -20,7 +20,7 @@ from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
-from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
+from ko_tui.backend.paths.connection.record import LeavesCluster, PathEnds, PathRecord, reading
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -56,7 +56,7 @@ class Host(NamedTuple):
         """Return where a packet goes that OVN delivers to a NIC, with the destination ``mac``."""
         if self.kernel is None:
             if not in_networks(packet.destination, ",".join(nic.ips)):
-                raise PathEnds
+                raise LeavesCluster
             return Routed(packet, Route("local"))
         with reading("route", self.name):
             link = self.link_of(nic)
@@ -117,17 +117,20 @@ class Hosts:
     def _read(self, name: str, nic: Endpoint) -> Host:
         stack = stack_of(self._model, nic, self._packet.family)
         if stack is None:
-            why = (
-                tr("outside the cluster")
-                if nic.kind == "address"
-                else tr("its network stack is not in the node's kernel")
-            )
-            self._record.add("socket", name, tr("not read: {why}", why=why), "unread")
+            self._note_missing_kernel(name, nic)
             return Host(name, [nic], None)
         self._model.read_ahead(stack.reads(self._packet.protocol))
         pod = self._model.object(Pod, nic.pod_key) if nic.kind == "attachment" else None
         others = nics_of_pod(pod) if pod else nic.attached
         return Host(name, [nic, *(other for other in others if other.lsp)], Kernel(stack, name, self._record))
+
+    def _note_missing_kernel(self, name: str, nic: Endpoint) -> None:
+        if nic.kind == "address" or nic.vm:
+            text = tr("not tested: the guest of a VM") if nic.vm else tr("not tested: outside the cluster")
+            self._record.add("socket", name, text, "untested")
+            self._record.leaves_cluster = True
+        else:
+            self._record.add("socket", name, tr("its network stack is not in the node's kernel"), "unread")
 
 
 def stack_of(model: Model, nic: Endpoint, family: int) -> Stack | None:

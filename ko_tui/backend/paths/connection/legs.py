@@ -6,12 +6,13 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.names.lookup import find_destination
+from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.hosts import Host
 from ko_tui.backend.paths.connection.kernel import Routed
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
-from ko_tui.backend.paths.diagnosis.model import KERNEL_ROUTES, LOST_REPLY, PATH_UNREAD
+from ko_tui.backend.paths.diagnosis.model import KERNEL_ROUTES, PATH_UNREAD, UNCONFIRMED
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.connection_check import went_to
@@ -53,23 +54,28 @@ class Legs:
             if nic.lsp in leg.traced.outputs:  # ovn-trace does not show the SNAT of a hairpin
                 leg = simulate_verdict(self._cluster, replace(leg.plan, lb_dst=self._record.endpoint))
             self._remember(leg.connections or Tracker())
-        finding = leg.packet_diagnosis.of_packet
+        finding = leg.packet_diagnosis.find({UNCONFIRMED}) or leg.packet_diagnosis.of_packet
         is_guess = finding.key in KERNEL_ROUTES and leg.flows.arrives
         if finding.verdict in (Verdict.DELIVERED, Verdict.LEFT) or is_guess:
             self.passed.append(leg)
             return leg
-        if finding.verdict is Verdict.UNKNOWN and leg.flows.arrives and finding.key != PATH_UNREAD:
+        if (
+            finding.verdict is Verdict.UNKNOWN
+            and leg.flows.arrives
+            and finding.key not in (PATH_UNREAD, UNCONFIRMED)
+        ):
             self._record.finding = (
                 self._record.finding or finding
             )  # the rest of the path may show a certain loss
             self.passed.append(leg)
             return leg
-        if finding.verdict is Verdict.REPLIED:
-            raise PathEnds
+        if finding.verdict is Verdict.REPLIED and not routed.packet.is_reply:
+            self.passed.append(leg)
+            return leg
         if routed.packet.is_reply:
             advice = next(iter(leg.whole.next_steps), "")
             finding = verdict_finding(LOST_REPLY, finding.verdict, leg.whole.cause or finding.title, advice)
-        raise PathEnds(finding=finding)
+        raise PathEnds(finding=replace(finding, cause=leg.diagnosis.cause_object or finding.cause))
 
     def pass_ack(self) -> None:
         """Raise PathEnds if an ACL on TCP flags drops the third packet of the connection."""

@@ -7,8 +7,6 @@ from contextlib import contextmanager
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.source import ProgramStartError
-from ko_tui.backend.model.facts.pods import is_out_of_reach
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
@@ -21,7 +19,7 @@ from ko_tui.ovn.verdict import Verdict
 
 
 class PathEnds(Exception):
-    """The packet is not followed further. Without a ``finding``, that leaves the verdict to OVN."""
+    """The packet is not followed further. Without a ``finding``, the rest is not checked."""
 
     def __init__(self, step: PathStep | None = None, finding: Finding | None = None) -> None:
         self.step = step
@@ -33,6 +31,15 @@ class PathEnds(Exception):
         return cls(
             PathStep(part, place, brief, "drop" if finding.verdict is Verdict.DROPPED else "doubt"), finding
         )
+
+    @classmethod
+    def unread(cls, part: PathPart, place: str, why: str) -> PathEnds:
+        """Return the end at a part inside the cluster that cannot be followed."""
+        return cls(PathStep(part, place, why, "unread"))
+
+
+class LeavesCluster(PathEnds):
+    """The packet has passed the last part that can be read."""
 
 
 class PathRecord:
@@ -46,19 +53,33 @@ class PathRecord:
         self.detour = ""  # a sentence on an unusual translation, which may explain a later loss
         self.is_reply = False
         self.has_ended_early = False
+        self.leaves_cluster = False  # or enters the guest of a VM
 
     @property
     def is_whole(self) -> bool:
         """Whether each part was read, and the reply reaches the client's socket."""
-        return not (self.has_ended_early or self.finding) and all(
-            step.kind != "unread" for step in self.steps
-        )
+        return not (self.leaves_cluster or self.finding or self.gap)
+
+    @property
+    def gap(self) -> Finding | None:
+        """The verdict that a part inside the cluster was left out."""
+        for step in self.steps:
+            if step.kind == "unread":
+                title = tr("{name}: {text}", name=step.place, text=step.text)
+                return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, place=step.place)
+        if self.has_ended_early:
+            return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, tr("The path was not read to its end."))
+        return None
 
     def add(self, part: PathPart, place: str, text: str, kind: StepKind = "plain") -> None:
         """Add a step once. Of the reply, only the unusual ones count."""
         step = PathStep(part, place, text, kind)
         if step not in self.steps and not (self.is_reply and kind in ("plain", "rewrite")):
             self.steps.append(step)
+
+    def add_wire(self) -> None:
+        """Add that the packet passes the physical network between two nodes."""
+        self.add("wire", "", tr("not tested between the nodes; --probe tests it"), "untested")
 
     def choose(self, endpoints: Sequence[str]) -> str:
         """Return the ``ADDRESS:PORT`` that this connection is balanced to."""
@@ -84,6 +105,8 @@ class PathRecord:
         """Record where the block ends the path. A certain loss is not replaced."""
         try:
             yield
+        except LeavesCluster:
+            self.leaves_cluster = True
         except PathEnds as end:
             self.has_ended_early = True
             if end.step and end.step not in self.steps:
@@ -97,7 +120,7 @@ class PathRecord:
 def _of_reply(finding: Finding) -> Finding:
     title = tr("The reply may be lost. {why}", why=finding.title)
     if finding.verdict is Verdict.DROPPED:
-        title = tr("The reply is lost. {why}", why=finding.title)
+        title = tr("Reply lost: {reason}", reason=finding.title)
     return replace(finding, title=title, facts={**finding.facts, "is_reply": True})
 
 
@@ -114,16 +137,13 @@ def noting(sentence: str) -> Iterator[None]:
 
 @contextmanager
 def reading(part: PathPart, place: str) -> Iterator[None]:
-    """End the path if a read in the block fails. The verdict is unknown, unless that read is never possible here."""
+    """End the path if a read in the block fails."""
     try:
         yield
     except KoError as failure:
         error = UnreadError.of(failure, place)
         step = PathStep(part, place, tr("not read: {why}", why=error.what), "unread")
-        cause = error.cause
-        if not error.is_error or isinstance(cause, ProgramStartError) or (cause and is_out_of_reach(cause)):
-            raise PathEnds(step) from None
-        title = tr(
-            "The flows pass the packet, but its path was not checked: {name} could not be read.", name=place
-        )
-        raise PathEnds(step, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice)) from None
+        title = tr("{name} could not be read: {why}", name=place, why=error.what)
+        raise PathEnds(
+            step, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, place=place)
+        ) from None

@@ -13,20 +13,22 @@ from ko_tui.backend.model.doubts import may_differ_from_nodes
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.model.findings import is_of_problem, unread_finding
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.connection.devices import Direction, pass_device
 from ko_tui.backend.paths.connection.faults import AFTER_SYN
 from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
 from ko_tui.backend.paths.connection.tunnels import pass_tunnel, read_tunnel_bridge
 from ko_tui.backend.paths.connection.walk import Walk
+from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, is_foreign
 from ko_tui.errors import KoError
-from ko_tui.i18n import join, plural, tr
+from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.explain.model import PathStep
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
 from ko_tui.ovn.verdict import Verdict
@@ -50,6 +52,24 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
     remaining = (outcome for outcome in outcomes if outcome is not None)
     for walk in walks:
         _check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)])
+
+
+def unconfirmed_by_openflow(cluster: Cluster, lost: TraceResult) -> Finding | None:
+    """Return a doubt if the logical flows drop a packet, and the nodes' OpenFlow delivers it or cannot be read."""
+    if lost.flows.verdict is not Verdict.DROPPED or not (
+        lost.diagnosis.is_by_flows and lost.plan.source.node
+    ):
+        return None
+    try:
+        last = trace_datapath(cluster, lost, seconds=SECONDS, retries=0).passes[-1]
+    except KoError as failure:
+        error = UnreadError.of(failure, N_("OpenFlow"), lost.plan.source.node)
+        return unconfirmed_drop(unread_finding(error).title, error.advice)
+    receivers = {lost.plan.destination.lsp, lost.traced.egress_port} - {""}
+    if last.end != "delivered" or receivers.isdisjoint(port.lsp for port in last.outputs):
+        return None
+    why = tr("The OpenFlow of {node} delivers it.", node=last.node)
+    return unconfirmed_drop(why, tr("List the lookups with --ovs."))
 
 
 def _traceable(walk: Walk) -> list[TraceResult]:
@@ -120,6 +140,8 @@ def _check_leg(leg: TraceResult, trace: DatapathTrace | KoError, record: PathRec
     for before, after in pairwise(trace.passes):
         if before.sent and before.sent.tunnel:
             pass_tunnel(leg.model, before.sent.tunnel, before.node, after.node, record)
+        if before.node != after.node:
+            record.add_wire()
     _check_end(leg, trace)
     for port in _receivers(leg)[:1]:
         _pass_veth(leg, trace.passes[-1].node, port, "egress", record)

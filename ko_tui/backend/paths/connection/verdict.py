@@ -22,7 +22,7 @@ from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.pinger import Isolated, PingerProblem, PodUnreached
 from ko_tui.backend.paths.connection.hosts import prefetch_stacks
-from ko_tui.backend.paths.connection.switches import check_switches
+from ko_tui.backend.paths.connection.switches import check_switches, unconfirmed_by_openflow
 from ko_tui.backend.paths.connection.tunnels import tunnel_port
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
@@ -31,6 +31,7 @@ from ko_tui.backend.paths.diagnosis.model import (
     BETWEEN_NODES,
     ENDPOINT_NOTES,
     KERNEL_ROUTES,
+    PATH_UNREAD,
     SERVICE_SUMMARY,
     NextStep,
 )
@@ -41,23 +42,20 @@ from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.service import endpoints_headline
 from ko_tui.backend.paths.trace.whole import trace_whole_path, with_return_path
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import PathStep
-from ko_tui.ovn.packet import BROADCAST, DEFAULT_TTL, IP_PROTOCOLS, TCP_SYN
+from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict, combined_verdict
 
-MAX_ENDPOINTS = 3  # that are followed to their sockets; each takes up to four execs
+MAX_ENDPOINTS = 20  # that are followed to their sockets; those on one node share their execs
 
 
 def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
     """Return whether kernels can be read, and the packet is the usual first one of a connection."""
-    request = plan.request
     packet = plan.packet
     if not cluster.live or cluster.options.mode == STRICT or packet.protocol not in IP_PROTOCOLS:
         return False
     if ip_address(packet.ip_dst).is_multicast or packet.eth_dst == BROADCAST:
         return False
-    is_custom = request.ct or request.src_ip or request.src_mac or request.dst_mac or request.select_id
-    return not is_custom and (request.ttl, request.tcp_flags) == (DEFAULT_TTL, TCP_SYN)
+    return plan.request.is_ordinary
 
 
 def prefetch_connection(cluster: Cluster, plan: TracePlan) -> None:
@@ -73,8 +71,15 @@ def prefetch_connection(cluster: Cluster, plan: TracePlan) -> None:
 @background_work()  # sends no ARP request
 def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return a trace with the steps outside of OVN, and with their verdict."""
-    if result.continued or not can_read_path(cluster, result.plan):
+    if not can_read_path(cluster, result.plan):
         return result
+    if result.continued:
+        title = tr("The pods' kernels are not read for a packet that a NAT gateway sends back into its VPC.")
+        return (
+            result.with_verdict(verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title))
+            if result.works
+            else result
+        )
     if result.works is None and _passes_failing_pinger(result):
         examined = trace_without_pingers(cluster, result.plan)
         if examined.works is False:
@@ -87,13 +92,20 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
     walks = _walk_endpoints(predicted)
     if predicted.works is None or not _failure_stands(predicted, walks[0]):
         check_switches(cluster, walks)
+    for walk in walks:
+        walk.record.finding = walk.record.finding or walk.record.gap
     shown = min(walks, key=_badness)
     if _failure_stands(predicted, shown):
-        return _with_steps(predicted, shown)
+        return _with_confirmed_drop(cluster, _with_steps(predicted, shown))
     result = _with_steps(_real_trace(predicted, shown), shown)
     if shown.record.finding:
         return _with_summary(_with_loss(result, shown), walks)
     return _with_success(result, walks)
+
+
+def _with_confirmed_drop(cluster: Cluster, result: TraceResult) -> TraceResult:
+    doubt = unconfirmed_by_openflow(cluster, result) if result.works is False else None
+    return result.with_verdict(doubt) if doubt else result
 
 
 def _passes_failing_pinger(result: TraceResult) -> bool:
@@ -156,7 +168,7 @@ def _walk_endpoints(predicted: TraceResult) -> list[Walk]:
 
 def _badness(walk: Walk) -> tuple[bool, bool, bool]:
     finding = walk.record.finding
-    return finding is None, finding is None or finding.verdict is not Verdict.DROPPED, walk.record.is_whole
+    return finding is None, _verdict(finding) is Verdict.UNKNOWN, walk.record.is_whole
 
 
 def _sends_other_packet(predicted: TraceResult, walk: Walk) -> bool:
@@ -213,7 +225,7 @@ def _with_loss(result: TraceResult, walk: Walk) -> TraceResult:
     diagnosis = result.packet_diagnosis.without_notes(ENDPOINT_NOTES)
     if finding is None or finding == diagnosis.deciding:
         return result
-    facts = {**finding.facts, "is_before_ovn": walk.legs.last_request is None}
+    facts = {**finding.facts, "is_before_ovn": walk.legs.last_request is None and finding.key != PATH_UNREAD}
     step = with_cluster_options(NextStep(finding.key, finding.next_step), result.model)
     earlier = (
         other
@@ -267,20 +279,18 @@ def _service_name(plan: TracePlan) -> str:
 
 def _with_success(result: TraceResult, walks: Sequence[Walk]) -> TraceResult:
     count = 1 if result.plan.request.backend else len(walks[0].record.endpoints)
-    if gaps := _gaps(result, walks, count):
-        return replace(result, flows=replace(result.flows, steps_after=[*result.flows.steps_after, *gaps]))
+    if count > len(walks):
+        return _with_unread_endpoints(_with_summary(result, walks), len(walks), count)
     node = walks[0].exit
-    if node and all(step.kind != "unread" for step in walks[0].record.steps if step.place == node.name):
+    if node and node.is_node:
         step = next_step("beyond_node", node=node.nics[0].node)
         return replace(result, packet_diagnosis=replace(result.packet_diagnosis, next_steps=(step,)))
     if not all(walk.record.is_whole for walk in walks):
         return result
-    title = tr("Delivered to {ports}.", ports=walks[0].server)
+    title = tr("{name} gets the request, and the reply returns.", name=walks[0].server)
     if count > 1:
-        title = tr(
-            "Delivered: {count} of {count} endpoints of {end} are reachable.",
-            end=_service_name(result.plan),
-            count=count,
+        title = endpoints_headline(
+            _service_name(result.plan), dict.fromkeys(walks[0].record.endpoints, ""), count
         )
     finding = verdict_finding(
         "delivered", Verdict.DELIVERED, title, is_before_ovn=walks[0].legs.last_request is None
@@ -296,15 +306,14 @@ def _with_success(result: TraceResult, walks: Sequence[Walk]) -> TraceResult:
     )
 
 
-def _gaps(result: TraceResult, walks: Sequence[Walk], count: int) -> list[PathStep]:
-    """Return what was not read on the way to the endpoints that the trace does not show."""
-    shown = (*result.flows.steps_before, *result.flows.steps_after)
-    gaps = [
-        step for walk in walks for step in walk.record.steps if step.kind == "unread" and step not in shown
-    ]
-    if count > len(walks):
-        text = tr(
-            "{read} of {count} endpoints read; for another, use --backend", read=len(walks), count=count
-        )
-        gaps.append(PathStep("socket", "", text, "unread"))
-    return list(dict.fromkeys(gaps))
+def _with_unread_endpoints(result: TraceResult, read: int, count: int) -> TraceResult:
+    title = tr(
+        "{read} of {count} endpoints of {end} were read, and are reachable.",
+        read=read,
+        count=count,
+        end=_service_name(result.plan),
+    )
+    step = NextStep("check_endpoint", tr("To check one endpoint and its node, add --backend POD."))
+    diagnosis = replace(result.packet_diagnosis.without_notes(ENDPOINT_NOTES), next_steps=(step,))
+    finding = verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title)
+    return replace(result, packet_diagnosis=diagnosis.preceded_by(finding), return_path=None)

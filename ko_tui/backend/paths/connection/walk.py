@@ -6,20 +6,22 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.ports import nic_of_port
-from ko_tui.backend.model.names.lookup import node_with_address
+from ko_tui.backend.model.names.lookup import node_with_address, owner_of_address
 from ko_tui.backend.network.services.proxy import ServiceProxy
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.expectations import check_exit, check_translated
 from ko_tui.backend.paths.connection.hosts import Host, Hosts
 from ko_tui.backend.paths.connection.kernel import Routed
 from ko_tui.backend.paths.connection.legs import Legs, delivered_packet
-from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
+from ko_tui.backend.paths.connection.record import LeavesCluster, PathEnds, PathRecord, noting, reading
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.i18n import tr
 from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.linux.routing import Route
 from ko_tui.ovn.packet import DEFAULT_TTL, split_port
+from ko_tui.ovn.verdict import Verdict
 
 MAX_HOPS = 6  # ends a routing loop
 
@@ -37,7 +39,9 @@ class Walk:
         self.legs = Legs(predicted, self.record)
         self.steps_before = 0
         self.server = ""
-        self.exit: Host | None = None  # the node by which the request leaves the cluster
+        self.exit: Host | None = None  # the node or gateway by which the request leaves the cluster
+        self._gateways: set[str] = set()  # pods that forward to a physical network
+        self._answered: tuple[Host, Endpoint] | None = None  # the sender and its NIC, if OVN itself replies
         self._request = _first_packet(predicted, self.record)
         self._hosts = Hosts(self._model, self._request, self.record)
 
@@ -65,22 +69,33 @@ class Walk:
         if source.kind == "address":
             return client._replace(nics=[source]), client.send(request)
         node = self._hosts.of(nic_of_port(self._model, source.lsp) or source)
-        if not node.is_node:
-            raise PathEnds
+        self._gateways.add(node.name)
         return node, node.receive_from_network(request, request.destination)
 
     def _reply(self, server: Host, reply: KernelPacket) -> tuple[Host, Routed]:
+        if self._answered is not None:
+            host, nic = self._answered
+            return host, host.receive(reply, nic, "")
         if self.exit is not None:
             return self.exit, self.exit.receive_from_network(reply, reply.destination)
         return server, server.send(reply)
 
     def _outside(self, packet: KernelPacket, localnet: str = "", mac: str = "") -> tuple[Host, Routed]:
         """Take a machine outside of the cluster to get a request, so that the way of its reply is read too."""
-        if packet.is_reply or self._plan.destination.kind != "address":
-            raise PathEnds
+        if self._is_in_cluster(packet):
+            why = tr("its route on the physical network is unknown")
+            raise PathEnds.unread("wire", packet.destination, why)
+        if packet.is_reply:
+            raise LeavesCluster
         nic = Endpoint("address", packet.destination, ips=(packet.destination,), lsp=localnet, mac=mac)
         host = self._hosts.of(nic)
         return host, host.receive(packet, nic, mac)
+
+    def _is_in_cluster(self, packet: KernelPacket) -> bool:
+        end = self._plan.client if packet.is_reply else self._plan.destination
+        if end.kind == "service" and packet.destination not in (*end.ips, *end.outside):
+            return owner_of_address(self._model.cluster, packet.destination) is not None
+        return end.kind != "address"
 
     def _carry(self, host: Host, routed: Routed) -> tuple[Host, KernelPacket]:
         """Return the host that keeps a packet, and the packet there."""
@@ -108,29 +123,37 @@ class Walk:
             self.steps_before = len(self.record.steps)
         leg = self.legs.trace(host, nic, routed)
         _check_ttl(host, leg)
+        if leg.flows.verdict is Verdict.REPLIED:
+            self._answered = host, nic
+            router = Endpoint("address", routed.packet.destination, ips=(routed.packet.destination,))
+            return Host(router.name, [router], None), Routed(routed.packet, Route("local"))
         ports = leg.traced.outputs
-        if len(ports) != 1 or leg.observed.gateway:
-            raise PathEnds
+        if len(ports) != 1:
+            raise PathEnds.unread("route", "OVN", tr("it is flooded to {count} ports", count=len(ports)))
         if leg.traced.goes_to_physical_network:
             return self._outside(delivered_packet(leg), ports[0], leg.traced.last_packet.get("eth.dst", ""))
         destination = leg.plan.destination
         is_known = destination.lsp == ports[0] and destination.kind != "node"
         receiver = destination if is_known else nic_of_port(self._model, ports[0])
         if receiver is None:
-            raise PathEnds
+            raise PathEnds.unread("device", ports[0], tr("the owner of this port is unknown"))
         host = self._hosts.of(receiver)
+        if leg.observed.gateway:
+            self._gateways.add(host.name)
         return host, host.receive(delivered_packet(leg), receiver, leg.traced.last_packet.get("eth.dst", ""))
 
     def _by_network(self, host: Host, routed: Routed) -> tuple[Host, Routed]:
         """Follow a packet that leaves by a device outside of OVN, to another node."""
-        if not host.is_node or host.kernel is None:
+        if host.kernel is None or not (host.is_node or host.name in self._gateways):
             raise _by_route(faults.UNKNOWN_ROUTE, host, routed)
         for address in dict.fromkeys((routed.next_hop, routed.packet.destination)):
             if node := node_with_address(self._model.cluster, address):
                 peer = self._hosts.of(node)
                 check_neighbour(host.kernel, routed, peer.kernel)
+                self.record.add_wire()
                 return peer, peer.receive_from_network(routed.packet, address)
-        check_exit(host.kernel, routed, self._plan.client)
+        if host.is_node:
+            check_exit(host.kernel, routed, self._plan.client)
         check_neighbour(host.kernel, routed, None)
         outside = self._outside(routed.packet)
         source = routed.packet.source
@@ -138,7 +161,7 @@ class Walk:
             leg = self.legs.last_request
             if leg and source != delivered_packet(leg).source:
                 raise faults.FOREIGN_SOURCE.at(host.name, address=source)
-            raise PathEnds  # the reply may return by another node
+            raise LeavesCluster  # the reply may return by another node
         self.exit = host
         return outside
 

@@ -180,7 +180,7 @@ def passes_gateway(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if not gateway.is_known:
         title = tr(
-            "OVN allows it to reach gateway {gateway}. What it does with the packet is not known.",
+            "OVN forwards it to gateway {gateway}. What it does with the packet is not known.",
             gateway=gateway.name,
         )
         return verdict_finding("gateway_unread", Verdict.UNKNOWN, title, gateway=gateway.name)
@@ -213,7 +213,7 @@ def _describe(gateway: GatewayPass) -> str:
         return describe_dnat(gateway, gateway.dnat)
     if gateway.interface == "lo":
         return tr(
-            "OVN allows it to reach NAT gateway {gateway}, which has the address {target}.",
+            "OVN forwards it to NAT gateway {gateway}, which has the address {target}.",
             gateway=gateway.name,
             target=flow.destination,
         )

@@ -8,17 +8,20 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.packet_findings import SKIPS_POLICY, info_note, warning_note
-from ko_tui.i18n import Phrase, join
+from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.model.outcome import is_blocked_by_policy
+from ko_tui.backend.model.packet_findings import SKIPS_POLICY, info_note, verdict_finding, warning_note
+from ko_tui.i18n import Phrase, join, tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Hop, Remark
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 
-LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
 SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service
 PATH_UNREAD = "path_unread"  # the key for a packet that passes a subject which could not be checked
+UNCONFIRMED = "drop_unconfirmed"  # the key for a loss by flows that a node may not have
 TO_ITSELF = "to_itself"  # the key for a packet that stays in the kernel of its sender
 ENDPOINT_NOTES = frozenset({"random_endpoint", "shown_endpoint", "responding_endpoints"})
+OFFER_PROBE = "probe"  # the key of a next step
 BETWEEN_NODES = "between_nodes"
 KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
 """The keys of findings where the routes of a kernel decide: those of ``facts["place"]`` to ``facts["address"]``."""
@@ -65,9 +68,9 @@ class Diagnosis(Struct, frozen=True):
 
     @property
     def of_packet(self) -> Finding:
-        """The finding that gives the verdict on this one packet, also if a summary of its Service precedes it."""
+        """The finding that gives the verdict on this one packet, also after a summary of its Service or a doubt."""
         verdicts = (finding for finding in self.findings if finding.verdict is not None)
-        return next(finding for finding in verdicts if finding.key != SERVICE_SUMMARY)
+        return next(finding for finding in verdicts if finding.key not in (SERVICE_SUMMARY, UNCONFIRMED))
 
     @property
     def is_by_flows(self) -> bool:
@@ -98,6 +101,15 @@ class Diagnosis(Struct, frozen=True):
     def cause_object(self) -> ObjectRef | None:
         """The object that a person would change."""
         return self.causes[0].cause if self.causes else None
+
+    @property
+    def is_by_policy(self) -> bool:
+        """Whether the packet is lost on purpose: by a rule that is in OVN as its object specifies."""
+        if summary := self.find({SERVICE_SUMMARY}):
+            return bool(summary.facts.get("is_by_policy"))
+        is_outdated = any(is_of_problem(cause) or cause.key == "acl_removed" for cause in self.causes)
+        cause = self.cause_object or self.of_packet.cause
+        return not is_outdated and is_blocked_by_policy(self.reason_key, cause)
 
     def find(self, keys: Collection[str]) -> Finding | None:
         """Return the first finding with one of these keys."""
@@ -150,6 +162,12 @@ class Diagnosis(Struct, frozen=True):
         if hops and deciding.key == "no_route":
             return [*hops[:-1], replace(hops[-1], kind="drop")]
         return hops[:1] if self.find({TO_ITSELF}) else hops
+
+
+def unconfirmed_drop(why: str, advice: str) -> Finding:
+    """Return the verdict on a packet that is lost according to the databases, but perhaps not on the nodes."""
+    title = tr("The logical flows lose the packet, but the nodes may differ. {why}", why=why)
+    return verdict_finding(UNCONFIRMED, Verdict.UNKNOWN, title, advice)
 
 
 def flow_notes(flows: ExplainedTrace) -> tuple[Finding, ...]:

@@ -21,7 +21,7 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.ports import BINDINGS
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import add_unread, unread_finding
+from ko_tui.backend.model.findings import add_unread, is_of_problem, unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import SEVERITY_OF, verdict_finding
 from ko_tui.backend.model.unread import SkippedError, UnreadError
@@ -40,6 +40,7 @@ from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, TO_ITSELF, Diagnos
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.verdict import Verdict
 
 DiagnosisRule = Callable[[TracedPacket, Model], Finding | None]
@@ -149,8 +150,8 @@ def decide(
 ) -> tuple[Diagnosis, list[Finding]]:
     """Return the findings of the rules up to the first with a verdict, and notes on what they could not read.
 
-    After a failed read, or on stale data, a good verdict is unknown. A rule that crashes gives a note: see
-    ``collecting_crashes``.
+    After a failed read, or on stale data, a good verdict is unknown. So is a loss by flows that a node may not have.
+    A rule that crashes gives a note: see ``collecting_crashes``.
     """
     errors = list(trace.observed.unread)
     findings = list(_apply_rules(rules or RULES, trace, model, errors))
@@ -163,10 +164,19 @@ def decide(
             findings[-1] = _unread_path(failed)
         elif findings[-1].verdict is not Verdict.UNKNOWN:
             findings[-1] = _stale_verdict(model) or findings[-1]
+    elif findings[-1].verdict is Verdict.DROPPED and _follows_from_databases(trace, findings[-1]):
+        findings[-1:-1] = _apply_rules([subject_rules.outdated_node], trace, model, errors)
     unread: list[Finding] = []
     for error in errors:
         add_unread(unread, error)
     return Diagnosis(tuple(findings)), unread
+
+
+def _follows_from_databases(trace: TracedPacket, loss: Finding) -> bool:
+    """Return whether a loss needs the nodes to have the current flows. One that was seen on a node does not."""
+    if trace.flows.verdict is Verdict.DROPPED:
+        return trace.reason != UNBOUND
+    return not (is_of_problem(loss) and loss.facts.get("node"))
 
 
 def _apply_rules(
@@ -195,7 +205,7 @@ def _stale_verdict(model: Model) -> Finding | None:
 
 def _unread_path(error: UnreadError) -> Finding:
     title = tr(
-        "The flows pass the packet, but its path was not checked: {name} could not be read.",
+        "{name} could not be read. The logical flows pass the packet.",
         name=unread_finding(error).facts["name"],
     )
     return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, node=error.node)

@@ -9,18 +9,31 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.doubts import doubts, may_differ_from_nodes
 from ko_tui.backend.model.facts.nat import floating_ips
+from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.facts.ports import known_bindings, known_receiver, nic_of_port, with_own_addresses
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import path_finding
+from ko_tui.backend.model.findings import path_finding, unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available
+from ko_tui.backend.network.nodes.daemons import (
+    Behind,
+    Disconnected,
+    FlowsRejected,
+    NoFlows,
+    Paused,
+    Silent,
+    Stuck,
+    UserspaceSwitchStopped,
+)
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
+from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.verdict import Verdict
@@ -41,6 +54,26 @@ def _is_never_translated(trace: TracedPacket) -> bool:
 def problems_beyond_flows(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem that affects a packet which the flows pass."""
     return None if trace.flows.verdict is Verdict.DROPPED else _worst(trace, model, is_in_flows=False)
+
+
+def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report that a node on the path of a lost packet may have other flows than were traced."""
+    result = check_path(trace, model)
+    nodes = nodes_passed(trace, model)
+    problems = [problem for problem in result.problems if problem.subject.node in nodes]
+    if any(isinstance(problem, (NoFlows, UserspaceSwitchStopped)) for problem in problems):
+        return None
+    for problem in problems:
+        if isinstance(problem, (Silent, Disconnected, Paused, Stuck, Behind, FlowsRejected)):
+            finding = path_finding(problem, Verdict.DROPPED, model.namespace)
+            return unconfirmed_drop(finding.title, finding.next_step)
+    for error in result.errors:
+        if error.withholds_verdict and error.node in nodes and error.source != INSIDE_PODS:
+            return unconfirmed_drop(unread_finding(error).title, error.advice)
+    if nodes and may_differ_from_nodes(model.cluster):
+        doubt, *_ = doubts(model.cluster)
+        return unconfirmed_drop(doubt.title, doubt.next_step)
+    return None
 
 
 def check_path(trace: TracedPacket, model: Model) -> CheckResult:

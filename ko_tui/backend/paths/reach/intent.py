@@ -1,4 +1,4 @@
-"""Distinguish connections that fail by configuration from those that fail by a fault."""
+"""Find the VPCs that are not meant to reach a destination."""
 
 from __future__ import annotations
 
@@ -6,25 +6,12 @@ from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
 from ko_tui.backend.access.kinds.services import RULE_PREFIXES
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import backend_pods
-from ko_tui.backend.paths.diagnosis.model import LOST_REPLY
-from ko_tui.backend.paths.reach.result import Reach
-
-_FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *CLUSTER_POLICY_KINDS})
-
-
-def is_blocked_by_policy(result: Reach) -> bool:
-    """Return whether a rule in the spec of an object drops the packets. A row that was made by hand has no object."""
-    kind = result.cause.kind if result.cause else ""
-    if result.key in ("acl", "nic_sends", LOST_REPLY):
-        return kind in _FILTERING_KINDS
-    return (result.key, kind) == ("policy", "Vpc")
 
 
 def separate_vpcs(cluster: Cluster, destination: Endpoint, endpoints: Mapping[str, Endpoint]) -> set[str]:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.outcome import Outcome, is_blocked_by_policy
 from ko_tui.i18n import Phrase
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.regex import regex
@@ -31,8 +32,23 @@ class ReachState(IntEnum):
     PARTLY_BLOCKED = auto()
     UNVERIFIED = auto()  # decided outside OVN, or on a node that was left out
     NOT_APPLICABLE = auto()  # the networks are separate, or the pod uses another NIC
-    ALLOWED = auto()  # see Reach.only_ovn
-    CONNECTS = auto()
+    ALLOWED = auto()
+
+    @property
+    def outcome(self) -> Outcome | None:
+        """The outcome of a connection in this state; None if it does not apply."""
+        return _OUTCOMES.get(self)
+
+
+_OUTCOMES = {
+    ReachState.FAILS: Outcome.FAILS,
+    ReachState.PARTLY: Outcome.FAILS,
+    ReachState.UNKNOWN: Outcome.NOT_CHECKED,
+    ReachState.BLOCKED: Outcome.BLOCKED,
+    ReachState.PARTLY_BLOCKED: Outcome.BLOCKED,
+    ReachState.UNVERIFIED: Outcome.NOT_CHECKED,
+    ReachState.ALLOWED: Outcome.ALLOWED,
+}
 
 
 class Reach(Struct, frozen=True):
@@ -45,7 +61,13 @@ class Reach(Struct, frozen=True):
     """
 
     not_in_json = ("source", "finding", "reasons", "unknown", "intended")
-    also_in_json = {"source_key": "source", "node": "node", "key": "reason", "why": "why"}
+    also_in_json = {
+        "source_key": "source",
+        "node": "node",
+        "outcome": "outcome",
+        "key": "reason",
+        "why": "why",
+    }
 
     source: Endpoint
     reached: bool | None
@@ -91,6 +113,14 @@ class Reach(Struct, frozen=True):
         return self.finding.cause if self.finding else None
 
     @property
+    def is_by_policy(self) -> bool:
+        return is_blocked_by_policy(self.key, self.cause)
+
+    @property
+    def outcome(self) -> Outcome:
+        return self.state.outcome or Outcome.of(self.reached)
+
+    @property
     def partly(self) -> bool:
         """Whether only some connections work: to some backends, through some next hops, or after the first."""
         if self.missed:
@@ -106,7 +136,7 @@ class Reach(Struct, frozen=True):
             is_unverified = self.key in _UNVERIFIED and self.cause is None
             return ReachState.UNVERIFIED if is_unverified else ReachState.UNKNOWN
         if self.reached:
-            return ReachState.ALLOWED if self.only_ovn else ReachState.CONNECTS
+            return ReachState.ALLOWED
         return ReachState.PARTLY if self.partly else ReachState.FAILS
 
     @property

@@ -25,7 +25,7 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.endpoint_rules import check_pod_runs
-from ko_tui.backend.paths.reach.intent import is_blocked_by_policy, separate_vpcs
+from ko_tui.backend.paths.reach.intent import separate_vpcs
 from ko_tui.backend.paths.reach.result import Reach, ReachState, service_reach
 from ko_tui.backend.paths.reach.results import Example
 from ko_tui.backend.paths.reach.roster import Roster
@@ -126,7 +126,7 @@ class DestinationTracer:
         return reach
 
     def _intended_state(self, reach: Reach) -> ReachState | None:
-        if reach.reached is False and is_blocked_by_policy(reach):
+        if reach.reached is False and reach.is_by_policy:
             return ReachState.PARTLY_BLOCKED if reach.partly else ReachState.BLOCKED
         is_separate = reach.key in ("other_vpc", "not_balanced") and reach.source.vpc in self._separate_vpcs
         return ReachState.NOT_APPLICABLE if is_separate or reach.key == "nic_sends" else None

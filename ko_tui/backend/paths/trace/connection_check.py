@@ -18,7 +18,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.paths.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
-from ko_tui.backend.paths.diagnosis.model import LOST_REPLY
+from ko_tui.backend.paths.diagnosis.model import UNCONFIRMED
 from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.paths.trace.gateway import pass_gateway, requests_sent_back
@@ -106,10 +106,7 @@ class ConnectionCheck:
         path = trace_return_path(self._cluster, result, known=self._known, run=self._simulate_reply)
         if self._traces_arp and (loss := self._why_unresolved(result, path)):
             return loss
-        if path is None or not path.why:
-            return path.doubt if path else None
-        title = tr("OVN allows the request, but the reply is lost: {reason}", reason=path.why)
-        return verdict_finding(LOST_REPLY, Verdict.DROPPED, title)
+        return (path.loss or path.doubt) if path else None
 
     def _why_unresolved(self, result: TraceResult, path: ReturnPath | None) -> Finding | None:
         for resolution in usual_resolutions(result, path):
@@ -158,10 +155,11 @@ class ConnectionCheck:
         if diagnosis.verdict in (Verdict.DELIVERED, Verdict.PARTLY, Verdict.REPLIED):
             return None
         self.last_lost = result
-        if not diagnosis.is_by_flows:
+        if not diagnosis.is_by_flows or diagnosis.deciding.key == UNCONFIRMED:
             return None if diagnosis.deciding.key == "leaves" else diagnosis.deciding
-        title = _describe_loss(result, self._find_cause(result))
-        return verdict_finding(diagnosis.reason_key, diagnosis.verdict, title)
+        cause = self._find_cause(result)
+        loss = verdict_finding(diagnosis.reason_key, diagnosis.verdict, _describe_loss(result, cause))
+        return replace(loss, cause=cause.cause if cause else None)
 
     def _find_cause(self, result: TraceResult) -> Finding | None:
         if not self.names_rules:

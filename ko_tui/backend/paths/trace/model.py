@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cached_property
+from ipaddress import ip_address
 from typing import Any
 
 from msgspec import Struct
@@ -17,18 +18,27 @@ from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import warning_note
+from ko_tui.backend.model.outcome import LOST_REPLY, Outcome
+from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.network.services.proxy import ProxiedService
-from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep, flow_notes
+from ko_tui.backend.paths.diagnosis.details import with_cluster_options
+from ko_tui.backend.paths.diagnosis.model import (
+    ENDPOINT_NOTES,
+    SERVICE_SUMMARY,
+    Diagnosis,
+    NextStep,
+    flow_notes,
+)
 from ko_tui.backend.paths.diagnosis.rules import diagnose, logical_flows
 from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS, Observations, TracedPacket
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+from ko_tui.backend.paths.trace.real_packets import Attempt, PointCounts
 from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
-from ko_tui.ovn.packet import Packet, split_port
+from ko_tui.ovn.packet import BROADCAST, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
 from ko_tui.ovn.verdict import Verdict
@@ -85,6 +95,17 @@ class TracePlan(Struct, frozen=True):
         return self.proxied.service if self.proxied else self.destination
 
     @property
+    def can_be_probed(self) -> bool:
+        """Whether an ordinary TCP, UDP or ICMP socket sends this packet to a single host."""
+        request = self.request
+        packet = self.packet
+        if packet.protocol not in (Protocol.TCP, Protocol.UDP, Protocol.ICMP) or packet.eth_dst == BROADCAST:
+            return False
+        return request.is_ordinary and not (
+            request.backend or request.src_port or ip_address(packet.ip_dst).is_multicast
+        )
+
+    @property
     def ovn_trace(self) -> tuple[str, ...]:
         """The command line of ovn-trace(8) for the packet."""
         options = [f"--ct={state}" for state in self.packet.ct]
@@ -124,7 +145,7 @@ class ServiceEndpoint(Struct, frozen=True):
 
 
 class TraceResult(Struct, frozen=True, dict=True):
-    """A finished trace. Read its verdict from ``diagnosis``; ``explained`` and ``whole`` are the same for renderers.
+    """A finished trace. Its answer is ``outcome`` and ``headline``; ``explained`` and ``whole`` are for renderers.
 
     ``flows`` is what the logical flows alone do with the packet. ``packet_diagnosis`` is what the rules make of that,
     of ``observed`` and of ``model``.
@@ -145,7 +166,9 @@ class TraceResult(Struct, frozen=True, dict=True):
     balanced: Sequence[str] = ()  # the endpoints of the Service, if the traced packet does not show them
     continued: Continuation | None = None
     choices: tuple[ServiceEndpoint, ...] = ()  # of a Service with several endpoints
-    is_end_to_end: bool = False  # the connection was read from socket to socket, and works
+    is_end_to_end: bool = False  # the connection was tried or read from socket to socket, and works
+    attempt: Attempt | None = None
+    counts: Sequence[PointCounts] = ()  # of real packets, in the order of the request
 
     @classmethod
     def diagnosed(
@@ -188,6 +211,32 @@ class TraceResult(Struct, frozen=True, dict=True):
             )
         return replace(self, packet_diagnosis=self.packet_diagnosis.preceded_by(finding))
 
+    def decided_by(self, finding: Finding) -> TraceResult:
+        """Return the result with the verdict of real packets in place of its own, and with their advice."""
+        is_delivered = finding.verdict is Verdict.DELIVERED
+        facts = {**finding.facts, "is_before_ovn": self.diagnosis.of_packet.facts.get("is_before_ovn", False)}
+        notes = self.packet_diagnosis.without_notes(ENDPOINT_NOTES).notes
+        advice = with_cluster_options(NextStep(finding.key, finding.next_step), self.model)
+        diagnosis = Diagnosis(
+            (replace(finding, facts=facts), *notes), next_steps=(advice,) if advice.text else ()
+        )
+        agrees = is_delivered and self.works
+        choices = tuple(choice if agrees else replace(choice, responds=None) for choice in self.choices)
+        return replace(
+            self,
+            packet_diagnosis=diagnosis,
+            continued=self.continued
+            and Continuation(finding.title, self.continued.result.decided_by(finding)),
+            return_path=None,
+            choices=choices,
+            flows=replace(self.flows, endpoints=self.flows.endpoints if agrees else {}),
+            is_end_to_end=is_delivered,
+        )
+
+    def with_later_notes(self, *notes: Finding) -> TraceResult:
+        """Return the result with further notes, and with the same verdict."""
+        return replace(self, packet_diagnosis=self.packet_diagnosis.followed_by(*notes))
+
     def with_closest_miss(self, sentence: str) -> TraceResult:
         """Return the result with a sentence on the flows that came closest to passing the packet."""
         return replace(self, flows=replace(self.flows, why=sentence))
@@ -199,9 +248,11 @@ class TraceResult(Struct, frozen=True, dict=True):
     @cached_property
     def diagnosis(self) -> Diagnosis:
         """The diagnosis of the packet, with the next steps for its reply."""
-        if self.return_path is None or not self.return_path.next_steps or self.is_end_to_end:
+        reply = self.return_path
+        if reply is None or self.is_end_to_end:
             return self.packet_diagnosis
-        return replace(self.packet_diagnosis, next_steps=self.return_path.next_steps)
+        steps = reply.result.diagnosis.next_steps if reply.why else reply.next_steps
+        return replace(self.packet_diagnosis, next_steps=steps or self.packet_diagnosis.next_steps)
 
     @cached_property
     def explained(self) -> ExplainedTrace:
@@ -249,6 +300,32 @@ class TraceResult(Struct, frozen=True, dict=True):
         return None if whole.verdict is Verdict.UNKNOWN else False
 
     @property
+    def lost_reply(self) -> Finding | None:
+        """Why the flows lose the reply, if the request may arrive."""
+        return self.return_path.loss if self.return_path and self.whole.arrives else None
+
+    @property
+    def outcome(self) -> Outcome:
+        """What happens to the connection."""
+        last = (self.return_path.result if self.return_path and self.lost_reply else self).parts[-1]
+        return Outcome.of(
+            self.works, is_end_to_end=self.is_end_to_end, is_by_policy=last.diagnosis.is_by_policy
+        )
+
+    @property
+    def headline(self) -> str:
+        """The outcome, and its reason."""
+        outcome = self.outcome
+        whole = self.whole
+        if loss := self.lost_reply:
+            return outcome.headline(loss.title)
+        if outcome is Outcome.BLOCKED and whole.cause_object and not self.diagnosis.find({SERVICE_SUMMARY}):
+            return tr("Blocked by {kind} {name}.", kind=whole.cause_object.kind, name=whole.cause_object.path)
+        if outcome is Outcome.ALLOWED and self.return_path:
+            return outcome.headline(join(" ", (whole.headline, tr("Return path OK."))))
+        return outcome.headline(whole.headline)
+
+    @property
     def whole(self) -> ExplainedTrace:
         """The explanation of the whole path: the trace, followed by its continuation."""
         first = self.explained
@@ -293,6 +370,14 @@ class ReturnPath(Struct, frozen=True):
     next_steps: tuple[NextStep, ...] = ()
 
     @property
+    def loss(self) -> Finding | None:
+        """The verdict on the connection if the reply is lost."""
+        if not self.why:
+            return None
+        loss = verdict_finding(LOST_REPLY, Verdict.DROPPED, tr("Reply lost: {reason}", reason=self.why))
+        return replace(loss, cause=self.result.diagnosis.cause_object)
+
+    @property
     def doubt(self) -> Finding | None:
         """The verdict on the connection if the flows deliver the reply, but whether it arrives is unknown."""
         for part in self.result.parts:
@@ -301,6 +386,6 @@ class ReturnPath(Struct, frozen=True):
                 finding = part.diagnosis.deciding
                 return replace(
                     finding,
-                    title=tr("OVN allows the request, but the reply may be lost. {why}", why=finding.title),
+                    title=tr("The reply may be lost. {why}", why=finding.title),
                 )
         return None

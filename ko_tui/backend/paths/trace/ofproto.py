@@ -12,12 +12,15 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.chassis import node_of_tunnel, tunnel_address
 from ko_tui.backend.model.facts.northd import ovn_version
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
 from ko_tui.backend.model.flows.openflow import flows_by_cookie
+from ko_tui.backend.paths.diagnosis.bindings import nodes_passed
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto_choice import packet_to_backend
 from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical
@@ -119,6 +122,7 @@ class _Tracer:
             not obstacle and len(self._passes) < _MAX_PASSES and self._passes[-1].end in ("tunnel", "chosen")
         ):
             obstacle = self._follow_tunnel() if self._passes[-1].end == "tunnel" else self._follow_choice()
+        obstacle = obstacle or self._follow_physical_network()
         notes = [obstacle] if obstacle else []
         return DatapathTrace(self._passes, notes=notes, commands=self._commands)
 
@@ -157,6 +161,28 @@ class _Tracer:
         self._passes.append(
             replace(node_pass, continuation=tr("It arrives through the tunnel from {source}.", source=source))
         )
+        return ""
+
+    def _follow_physical_network(self) -> str:
+        """Add the pass on the receiver's node, if an underlay subnet leads there. Return why that fails, or ""."""
+        last = self._passes[-1]
+        trace = self._result.traced
+        bindings = known_bindings(self._result.model)
+        receivers = trace.outputs or [trace.egress_port]
+        localnet = bindings.ports.get(bindings.localnet_of(receivers[0])) if len(receivers) == 1 else None
+        node = next(reversed(nodes_passed(trace, self._result.model)), last.node)
+        is_sent_out = last.end == "delivered" and any(port.kind == "patch" for port in last.outputs)
+        if not is_sent_out or localnet is None or last.sent is None or node == last.node:
+            return ""
+        vlan = {"dl_vlan": str(localnet.tag)} if localnet.tag else {}
+        packet = replace(last.sent, fields={**last.sent.fields, **vlan})
+        try:
+            ports = self.ports_of(node)
+            patch = ports.of(Endpoint("address", localnet.name, lsp=localnet.name))
+            node_pass = self._trace(ports, patch, packet, self._next_ct_states())
+        except ClusterError as error:
+            return tr("Node {node} could not be queried: {problem}", node=node, problem=error.what)
+        self._passes.append(replace(node_pass, continuation=tr("It arrives from the physical network.")))
         return ""
 
     def _follow_choice(self) -> str:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.names.syntax import (
     from_dns_name,
-    is_hostname,
+    hostname_of,
     is_url,
     join_kinds,
     namespace_of,
@@ -76,13 +76,19 @@ class TraceRequest(Struct, frozen=True):
     engine: Engine | Literal["auto"] = "auto"  # see engine.py
     select_id: int = 0  # the ECMP member that select() takes; 0 leaves the choice to ovn-trace
     any_protocol: bool = False  # no protocol was named, so the destination's port decides
-    by_hostname: bool = False  # the destination was given as a DNS name or a URL
+    hostname: str = ""  # if the destination was given as a DNS name or a URL
 
     @property
     def is_for_all_ports(self) -> bool:
         """Whether it specifies no more of a packet than its ends and IP family, and does not name a Service."""
         is_custom = any(setting.text(self) for setting in SETTINGS if setting.name != "family")
         return self.any_protocol and not (is_custom or self.port_name or self.destination.startswith("svc/"))
+
+    @property
+    def is_ordinary(self) -> bool:
+        """Whether a socket sends such a packet to open a connection."""
+        is_custom = self.ct or self.src_ip or self.src_mac or self.dst_mac or self.select_id
+        return not is_custom and (self.ttl, self.tcp_flags) == (DEFAULT_TTL, TCP_SYN)
 
     def line(self) -> str:
         """Return the packet in one line, ``default/client -> svc/web:80 tcp ttl=1``, as ``parse_line`` reads it."""
@@ -257,7 +263,7 @@ def parse_connection(
     destination, own_port = split_destination(target, namespace_of(source))
     request = _with_port(TraceRequest(from_dns_name(source), destination, namespace=namespace), own_port)
     request = _with_port(request, port or own_port)
-    request = replace(request, by_hostname=is_hostname(target))
+    request = replace(request, hostname=hostname_of(target))
     scheme = _TRANSPORT.search(target)
     transport = (scheme[1] or scheme[2]).lower() if scheme else ""
     if rest and MAC.fullmatch(rest[0]):

@@ -22,7 +22,7 @@ from ko_tui.backend.model.names.lookup import (
     service_ports,
 )
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
-from ko_tui.backend.paths.diagnosis.model import NextStep
+from ko_tui.backend.paths.diagnosis.model import UNCONFIRMED, NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
 from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
@@ -147,6 +147,8 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
             part.diagnosis.of_packet for part in reply.parts if part.diagnosis.verdict is Verdict.DROPPED
         )
         return next((drop.title for drop in drops if is_of_problem(drop)), "") or why_ignored(reply, request)
+    if reply.diagnosis.deciding.key == UNCONFIRMED:
+        return ""  # see ``ReturnPath.doubt``
     explained = reply.whole
     if difference := reply.parts[-1].diagnosis.network_difference:
         return difference.title  # the route that the reply takes instead is not at fault

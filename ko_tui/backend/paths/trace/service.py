@@ -16,6 +16,7 @@ from ko_tui.backend.model.facts.services import host_of, not_an_endpoint
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, owner_of_address, pods_of
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.model.outcome import is_blocked_by_policy
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.simulator import update_simulator
 from ko_tui.backend.network.ports.subject import Nic, needs_port
@@ -153,7 +154,7 @@ def _with_unchecked_endpoints(cluster: Cluster, result: TraceResult, error: KoEr
     if not result.diagnosis.arrives:
         return result
     title = tr(
-        "OVN allows it to reach one of {count} endpoints. The others could not be traced: {why}",
+        "OVN forwards it to one of {count} endpoints. The others could not be traced: {why}",
         count=len(endpoints),
         why=error.what,
     )
@@ -233,20 +234,15 @@ def endpoints_headline(service: str, problems: Problems, count: int) -> str:
     responding = sum(not problem for problem in problems.values())
     if len(problems) < count:
         return tr(
-            "{respond} of {count} endpoints of {end} are reachable, and {unknown} unknown.",
+            "{respond} of {count} endpoints of {end} are reachable, and {unknown} not checked.",
             end=service,
             unknown=count - len(problems),
             count=count,
             respond=responding,
         )
-    if responding < count:
-        return tr(
-            "{respond} of {count} endpoints of {end} are reachable.",
-            end=service,
-            count=count,
-            respond=responding,
-        )
-    return tr("OVN allows it to reach {count} of {count} endpoints of {end}.", end=service, count=count)
+    return tr(
+        "{respond} of {count} endpoints of {end} are reachable.", end=service, count=count, respond=responding
+    )
 
 
 def _with_summary(
@@ -269,12 +265,14 @@ def _with_summary(
     if responding:
         text = tr("Reachable: {endpoints}.", endpoints=_name_endpoints(cluster, service, responding))
         diagnosis = diagnosis.followed_by(info_note("responding_endpoints", text, endpoints=responding))
+    losses = [check.problem for check in checks.values() if check.problem and not check.is_open]
     summary = verdict_finding(
         SERVICE_SUMMARY,
         verdict,
         headline,
         traced=sum(not check.is_open for check in checks.values()),
         responding=len(responding),
+        is_by_policy=bool(losses) and all(is_blocked_by_policy(loss.key, loss.cause) for loss in losses),
     )
     return diagnosis.preceded_by(summary)
 

@@ -7,9 +7,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.model.crashes import collecting_crashes
+from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
-from ko_tui.backend.paths.diagnosis.model import LOST_REPLY, Diagnosis, NextStep
+from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.crashed_checks import trace_check, with_crashes
@@ -66,7 +67,7 @@ def trace_whole_reply(cluster: Cluster, result: TraceResult, *, cancel: Cancel |
         return reply
     stage = stateless_stage(reply)
     steps = (with_cluster_options(next_step("acl", switch=stage.datapath), reply.model),) if stage else ()
-    finding = verdict_finding(LOST_REPLY, Verdict.DROPPED, tr("The reply is lost: {why}.", why=why))
+    finding = verdict_finding(LOST_REPLY, Verdict.DROPPED, tr("Reply lost: {reason}", reason=why))
     return replace(
         reply, packet_diagnosis=replace(reply.packet_diagnosis.preceded_by(finding), next_steps=steps)
     )
@@ -80,7 +81,7 @@ def with_return_path(cluster: Cluster, result: TraceResult, *, cancel: Cancel | 
     except (ExecCancelledError, RequestCancelledError):
         raise
     except KoError as error:
-        title = tr("OVN allows the request, but the reply could not be traced: {why}", why=error.what)
+        title = tr("The reply could not be traced: {why}", why=error.what)
         return result.with_verdict(
             verdict_finding("reply_not_traced", Verdict.UNKNOWN, title, error.next_step)
         )

@@ -113,11 +113,11 @@ def _error_headline(trace: Trace) -> str:
 
 def _delivered_headline(ports: list[str]) -> str:
     if len(ports) == 1:
-        return tr("OVN allows it to reach {ports}.", ports=ports[0])
+        return tr("OVN forwards it to {ports}.", ports=ports[0])
     named = ports[:MAX_NAMED_PORTS]
     if len(ports) > MAX_NAMED_PORTS:
         named.append(tr("and {count} more", count=len(ports) - MAX_NAMED_PORTS))
-    return tr("OVN allows it to reach {count} ports: {ports}.", count=len(ports), ports=join_list(named))
+    return tr("OVN forwards it to {count} ports: {ports}.", count=len(ports), ports=join_list(named))
 
 
 def _dropped_headline(outcome: Outcome, decided: Stage | None, port: str, reason: str) -> str:

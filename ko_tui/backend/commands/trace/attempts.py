@@ -1,0 +1,92 @@
+"""Make real connections from the network namespace of a pod or node."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from ipaddress import ip_address
+from typing import NamedTuple
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.pods import rbac_command
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.guard.probe import PROGRAM
+from ko_tui.backend.access.source import Cancel, ForbiddenError
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.routes import in_netns
+from ko_tui.backend.paths.connection.hosts import stack_of
+from ko_tui.errors import ClusterError
+from ko_tui.i18n import N_, tr
+from ko_tui.util.regex import regex
+
+TIMED_OUT = "ETIMEDOUT"
+_SECONDS = 20  # for the exec; the script ends within 8
+_API_NAME = "kubernetes.default.svc.cluster.local"  # cluster DNS does not forward it
+_LINE = regex(r"(?m)^(ok|local|E[A-Z]+) (\d+\.\d) (\d+) ((?:[0-9a-f]{2})*)$")
+_ERRORS = {
+    TIMED_OUT: N_("no reply in 3 s"),
+    "ECONNREFUSED": N_("connection refused"),
+    "ECONNRESET": N_("connection reset"),
+    "EHOSTUNREACH": N_("no route to host"),
+    "ENETUNREACH": N_("network unreachable"),
+    "EADDRNOTAVAIL": N_("no source address or port available"),
+    "EPERM": N_("operation not permitted"),
+    "EACCES": N_("permission denied"),
+}
+
+
+class Response(NamedTuple):
+    """How one attempt ended; see ``guard/probe.py``."""
+
+    result: str
+    milliseconds: float
+    source_port: int
+    dns_reply: bytes
+
+    @property
+    def error(self) -> str:
+        """The name of the errno; "" for a success."""
+        return self.result if self.result.isupper() else ""
+
+
+def describe_error(error: str) -> str:
+    """Return a few words for the name of an errno."""
+    return tr(_ERRORS[error]) if error in _ERRORS else error
+
+
+class Prober:
+    """Sends from the network namespace of ``client``. It raises KoError, also if there is no such namespace."""
+
+    def __init__(self, cluster: Cluster, client: Endpoint, cancel: Cancel) -> None:
+        if client.vm:
+            raise ClusterError(tr("The source is the guest of a VM."), tr("Connect from inside the guest."))
+        stack = stack_of(current_model(cluster), client, 4) if client.node else None
+        if stack is None:
+            raise ClusterError(
+                tr("{source} has no network namespace on a node.", source=client.display_key),
+                tr("Start the connection there, then follow it without a probe."),
+            )
+        self._cluster = cluster
+        self._stack = stack
+        self._cancel = cancel
+
+    def send(
+        self, protocol: str, address: str, port: int, count: int, name: str = _API_NAME
+    ) -> Sequence[Response]:
+        """Return the responses to ``count`` attempts. The protocols "a" and "aaaa" are DNS queries for ``name``."""
+        cluster = self._cluster
+        arguments = (protocol, str(ip_address(address)), str(port), str(count), name)
+        argv = in_netns(self._stack.netns, *PROGRAM, *arguments)
+        try:
+            run = cluster.run(cluster.cni(self._stack.node), argv, timeout=_SECONDS, cancel=self._cancel)
+        except ForbiddenError as error:
+            command = rbac_command("probe", cluster.namespace, cluster.central_namespace)
+            advice = tr("Apply the output of {command}, and move the user to its group.", command=command)
+            raise ClusterError(tr("The cluster does not allow this user to run it."), advice) from error
+        lines = _LINE.findall(require_success(run).stdout)
+        if len(lines) != count:
+            raise ClusterError(tr("The output of {program} has an unknown format.", program=PROGRAM[0]))
+        return [
+            Response(result, float(time), int(own), bytes.fromhex(reply))
+            for result, time, own, reply in lines
+        ]

@@ -1,0 +1,81 @@
+"""Add the packets that ``follow`` has counted to a trace."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.commands.follow.model import CapturePoint, Gap, PathCapture
+from ko_tui.backend.commands.follow.query import follow_result, point_counts
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
+from ko_tui.backend.paths.trace.connection_check import went_to
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.verdict import Verdict
+
+
+def with_counts(result: TraceResult, paths: Sequence[PathCapture]) -> TraceResult:
+    """Return a trace with the counts of the path that loses packets, or else of the endpoint that it shows."""
+    path = min(paths, key=lambda path: (not (path.loss or path.refused), not went_to(result, path.endpoint)))
+    return replace(result, counts=point_counts(path))
+
+
+def with_captures(result: TraceResult, paths: Sequence[PathCapture]) -> TraceResult:
+    """Return a trace with the counts of finished captures, and with their verdict where they show more."""
+    result = with_counts(result, paths)
+    followed = follow_result(paths)
+    if loss := observed_loss(paths, has_failed=followed.ok is False):
+        return result if result.works is False else result.decided_by(loss)
+    if followed.outcome is Outcome.DELIVERED and result.whole.verdict is not Verdict.PARTLY:
+        result = result.decided_by(
+            verdict_finding("delivered", Verdict.DELIVERED, tr("Packets and replies arrive."))
+        )
+    notes = [join(": ", filter(None, (finding.title, finding.evidence))) for finding in followed.findings]
+    if not any(path.sent for path in paths):
+        notes.append(tr("No packets were seen. Start the connection, or try it with --probe."))
+    return result.with_later_notes(*(warning_note("follow", note) for note in (*notes, *paths[0].notes)))
+
+
+def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding | None:
+    """Return the cause of a loss, with the last place that saw the packets.
+
+    Without a cause, return only that place if the connection ``has_failed``.
+    """
+    path = min(paths, key=lambda path: (path.loss is None, not path.refused))
+    if path.loss is None and not (has_failed and path.requests and not path.unwatched):
+        return None
+    loss = path.loss or _unexplained(path)
+    gap = Gap.of(loss)
+    point = path.points[gap.point]
+    template = N_("Reply last seen at {place}.") if gap.direction == "reply" else N_("Last seen at {place}.")
+    seen = tr(template, place=_describe(point)) if gap.total else ""
+    facts = {**loss.facts, "last_seen": {"kind": point.kind, "node": point.node, "name": point.name}}
+    return replace(
+        loss, title=join(" ", filter(None, (seen, loss.title))), facts=facts, verdict=Verdict.DROPPED
+    )
+
+
+def _unexplained(path: PathCapture) -> Finding:
+    sent = len(path.sent)
+    if not sent:
+        gap = Gap()
+        title = tr("No packet left {source}.", source=path.result.plan.client.display_key)
+    elif path.refused:
+        last = max(index for index in path.watched if path.requests[index])
+        gap = Gap(last, "request", sent, sent)
+        title = tr("It is refused there.")
+    else:
+        gap = Gap(0, "reply", sent, sent)
+        title = tr("The cause was not found.")
+    return gap.caused_by(verdict_finding("probe.failed", Verdict.DROPPED, title))
+
+
+def _describe(point: CapturePoint) -> str:
+    if point.is_of_tunnel:
+        return tr("the tunnel on {node}", node=point.node)
+    if point.kind == "outside":
+        return tr("the uplink of {node}", node=point.name or point.node)
+    return f"node/{point.node}" if point.kind == "node" else point.name

@@ -1,0 +1,212 @@
+"""Try a traced connection for real. The attempt gives the verdict, and the trace explains it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.guard.probe import MAX_COUNT
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
+from ko_tui.backend.commands.follow.model import ENOUGH
+from ko_tui.backend.commands.follow.packets import follow
+from ko_tui.backend.commands.trace.attempts import TIMED_OUT, Prober, Response, describe_error
+from ko_tui.backend.commands.trace.captures import observed_loss, with_counts
+from ko_tui.backend.commands.trace.resolver import look_up
+from ko_tui.backend.model.finding import Finding, OnText
+from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
+from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, UNCONFIRMED
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.real_packets import Attempt
+from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.explain.model import PathStep, StepKind
+from ko_tui.ovn.packet import Protocol, split_port
+from ko_tui.ovn.verdict import Verdict
+
+ATTEMPTS_PER_ENDPOINT = 6  # an endpoint is then missed in less than 1 of 400 probes
+_KINDS: dict[Verdict | None, StepKind] = {Verdict.DELIVERED: "plain", Verdict.DROPPED: "drop"}
+
+
+def with_probe(cluster: Cluster, result: TraceResult, cancel: Cancel, on_text: OnText) -> TraceResult:
+    """Return the trace of a whole connection with the verdict of real attempts. Raises UsageError."""
+    plan = result.plan
+    advice = tuple(step for step in result.packet_diagnosis.next_steps if step.key != OFFER_PROBE)
+    result = replace(result, packet_diagnosis=replace(result.packet_diagnosis, next_steps=advice))
+    if not plan.can_be_probed:
+        raise UsageError(
+            tr("A probe cannot send this packet: {line}", line=plan.request.line()),
+            tr("Use TCP, UDP or ICMP, without an endpoint or other fields of the packet."),
+        )
+    try:
+        prober = Prober(cluster, plan.client, cancel)
+        lookup = look_up(cluster, plan, prober) if plan.request.hostname else None
+        probed = _Probe(cluster, result, prober, cancel, on_text).run()
+    except KoError as failure:
+        error = UnreadError.of(failure, N_("probe"))
+        title = tr("The probe did not run. {why}", why=error.what)
+        return _with_doubt(result, verdict_finding("probe.not_run", Verdict.UNKNOWN, title, error.advice))
+    return _with_lookup(probed, lookup) if lookup else probed
+
+
+def _with_doubt(result: TraceResult, doubt: Finding) -> TraceResult:
+    """Return a trace whose probe proves nothing. A known loss remains the verdict."""
+    if result.works is False:
+        return result.with_later_notes(warning_note(doubt.key, doubt.title))
+    return result.decided_by(doubt)
+
+
+def _with_lookup(result: TraceResult, lookup: Finding) -> TraceResult:
+    step = PathStep("dns", result.plan.client.display_key, lookup.title, _KINDS.get(lookup.verdict, "doubt"))
+    steps = (other for other in result.flows.steps_before if other.part != "dns")
+    result = replace(result, flows=replace(result.flows, steps_before=[step, *steps]))
+    return result if lookup.verdict is Verdict.DELIVERED else _with_doubt(result, lookup)
+
+
+class _Probe:
+    """The attempts for one trace. The methods raise KoError."""
+
+    def __init__(
+        self, cluster: Cluster, result: TraceResult, prober: Prober, cancel: Cancel, on_text: OnText
+    ) -> None:
+        self._cluster = cluster
+        self._result = result
+        self._prober = prober
+        self._cancel = cancel
+        self._on_text = on_text
+        self._address, port = split_port(result.plan.dialled)
+        self._port = int(port or 0)
+        protocol = result.plan.packet.protocol
+        self._protocol = "a" if (protocol, self._port) == (Protocol.UDP, 53) else str(protocol)
+        self._responses: list[Response] = []
+        self._limits: list[str] = []
+
+    def run(self) -> TraceResult:
+        self._send(self._first_count())
+        result = self._after_failure() if self._errors else self._after_success()
+        times = [response.milliseconds for response in self._responses if not response.error]
+        error = "".join(self._errors[:1])
+        attempt = Attempt(len(self._responses), len(times), min(times, default=None), error, self._limits)
+        step = PathStep("probe", result.plan.client.display_key, self._summary())
+        steps = [other for other in result.flows.steps_after if other.part != "wire" or self._is_silent]
+        flows = replace(result.flows, steps_before=[step, *result.flows.steps_before], steps_after=steps)
+        notes = (warning_note("probe.limit", limit) for limit in self._limits if limit not in result.headline)
+        return replace(result, flows=flows, attempt=attempt).with_later_notes(*notes)
+
+    def _first_count(self) -> int:
+        """Return 1, unless connections can take several paths."""
+        endpoints = len(self._result.service_endpoints)
+        count = min(endpoints * ATTEMPTS_PER_ENDPOINT, MAX_COUNT) if endpoints > 1 else 1
+        return max(count, ENOUGH) if self._result.whole.verdict is Verdict.PARTLY else count
+
+    def _send(self, count: int) -> None:
+        self._responses += self._prober.send(self._protocol, self._address, self._port, count)
+
+    @property
+    def _errors(self) -> Sequence[str]:
+        return [response.error for response in self._responses if response.error]
+
+    @property
+    def _is_silent(self) -> bool:
+        """Whether only replies to empty datagrams are missing, which most servers ignore."""
+        return self._protocol == "udp" and all(response.error == TIMED_OUT for response in self._responses)
+
+    def _summary(self) -> str:
+        errors = self._errors
+        count = len(self._responses)
+        if len(errors) == count:
+            return describe_error(errors[0])
+        if errors:
+            why = describe_error(errors[0])
+            return tr("{failed} of {count} attempts failed: {why}", failed=len(errors), count=count, why=why)
+        template = N_("connected in {time} ms") if self._protocol == "tcp" else N_("reply in {time} ms")
+        text = tr(template, time=max(1, round(min(response.milliseconds for response in self._responses))))
+        return text if count == 1 else tr("{text} (best of {count})", text=text, count=count)
+
+    def _after_success(self) -> TraceResult:
+        result = self._result
+        if doubt := next(self._doubts(), ""):
+            self._limits.append(doubt)
+            advice = tr("Test it from inside the pod.")
+            return (
+                result
+                if result.works is False
+                else result.decided_by(verdict_finding("probe.inconclusive", Verdict.UNKNOWN, doubt, advice))
+            )
+        missed = self._missed_endpoints()
+        if any(map(result.flows.endpoints.get, missed)) and result.whole.verdict is Verdict.PARTLY:
+            return result
+        title = tr("{text}.", text=self._summary())
+        delivered = result.decided_by(verdict_finding("delivered", Verdict.DELIVERED, title))
+        if result.works:
+            return delivered
+        note = info_note if result.works is None else warning_note
+        return delivered.with_later_notes(
+            note("probe.differs", tr("Without the probe: {text}", text=result.headline))
+        )
+
+    def _doubts(self) -> Iterator[str]:
+        """Yield why the application's own connection may fail although the probe succeeded."""
+        client = self._result.plan.client
+        may_be_local = client.kind == "node" or self._address in client.ips or self._is_own_endpoint()
+        is_local = any(response.result == "local" for response in self._responses)
+        if (is_local and not may_be_local) or any(step.part == "proxy" for step in self._result.flows.steps):
+            yield tr("A proxy, such as a sidecar, accepted the probe. Its own connection was not tested.")
+
+    def _is_own_endpoint(self) -> bool:
+        return any(choice.is_sender for choice in self._result.choices)
+
+    def _missed_endpoints(self) -> Sequence[str]:
+        """Return the endpoints of a Service for which conntrack shows no attempt, and note that limit."""
+        endpoints = self._result.service_endpoints
+        if len(endpoints) < 2:
+            return ()
+        by_port = read_or(None, tracked_endpoints, self._cluster, self._result.plan) or {}
+        hit = {by_port.get(response.source_port) for response in self._responses}.intersection(endpoints)
+        if not hit:
+            self._limits.append(
+                tr("The probe may not have reached all {count} endpoints.", count=len(endpoints))
+            )
+        elif len(hit) < len(endpoints):
+            self._limits.append(
+                tr("The probe was seen at {hit} of {count} endpoints.", hit=len(hit), count=len(endpoints))
+            )
+        return [endpoint for endpoint in endpoints if endpoint not in hit]
+
+    def _after_failure(self) -> TraceResult:
+        result = self._result if self._is_silent else _confirmed(self._result)
+        if result.works is False:
+            return result
+        result, loss = self._capture(result)
+        if self._is_silent and (loss is None or loss.facts["last_seen"]["kind"] == "outside"):
+            self._limits.append(
+                tr("UDP was silent, which proves nothing: most servers ignore an empty datagram.")
+            )
+            return result
+        verdict = Verdict.DROPPED if len(self._errors) == len(self._responses) else Verdict.PARTLY
+        loss = loss or verdict_finding("probe.failed", verdict, tr("The cause was not found."))
+        title = join(" ", (tr("{text}.", text=self._summary()), loss.title))
+        return result.decided_by(replace(loss, title=title, verdict=verdict))
+
+    def _capture(self, result: TraceResult) -> tuple[TraceResult, Finding | None]:
+        """Repeat the attempt under captures. Return the trace with their counts, and the loss that they show."""
+        self._on_text(tr("{why}; repeating the attempt under packet captures", why=self._summary()))
+        count = min(max(ENOUGH + 2, 2 * len(self._responses)), MAX_COUNT)
+        try:
+            paths = follow(self._cluster, result, connect=lambda: self._send(count), cancel=self._cancel)
+        except KoError as failure:
+            self._limits.append(
+                tr("The packets could not be captured: {why}", why=UnreadError.of(failure, "").what)
+            )
+            return result, None
+        return with_counts(result, paths), observed_loss(paths, has_failed=not self._is_silent)
+
+
+def _confirmed(result: TraceResult) -> TraceResult:
+    """Return a trace without the doubt whether the nodes drop what the logical flows do."""
+    diagnosis = result.packet_diagnosis
+    findings = tuple(finding for finding in diagnosis.findings if finding.key != UNCONFIRMED)
+    return replace(result, packet_diagnosis=replace(diagnosis, findings=findings))

@@ -1,0 +1,27 @@
+"""The symbol and the colour of each outcome of a connection."""
+
+from __future__ import annotations
+
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Piece
+from ko_tui.util.escaping import visible
+
+
+def outcome_sign(outcome: Outcome) -> Piece:
+    """Return the symbol of an outcome, in its tone."""
+    signs = glyphs()
+    by_outcome: dict[Outcome, Piece] = {
+        Outcome.DELIVERED: (signs.ok, "good"),
+        Outcome.ALLOWED: (signs.allowed, "accent"),
+        Outcome.BLOCKED: (signs.blocked, "change"),
+        Outcome.FAILS: (signs.bad, "bad"),
+        Outcome.NOT_CHECKED: (signs.unknown, "warn"),
+    }
+    return by_outcome[outcome]
+
+
+def outcome_piece(outcome: Outcome, headline: str = "") -> Piece:
+    """Return the symbol of an outcome, followed by a headline or else by its name."""
+    sign, tone = outcome_sign(outcome)
+    return f"{sign} {visible(headline or outcome.label)}", tone
