@@ -19,6 +19,7 @@ from tests.support.linux_node import Flow, Network, linux_network, outcome
 
 pytestmark = pytest.mark.lab
 # It needs an object that only the program nfacct creates. It only counts.
+# Not every kernel has SCTP, so its matches meet only other packets here.
 NOT_LOADED = {("nfacct", "--nfacct-name")}
 SETS = """
 create ips bitmap:ip range 10.16.0.0/16
@@ -46,14 +47,16 @@ create six hash:ip,port family inet6
 add six fc00:18::12,tcp:8080
 """
 # A rule with "~" is loaded twice: with and without a negation in that place.
-BOTH = """~ -p tcp; ~ -p 58; ~ -p 1; ~ -i eth0; ~ -o ovn+; ~ -i lo; -m comment --comment -j; -m comment --comment "a -j DROP"
+BOTH = """~ -p tcp; ~ -p 58; ~ -p 1; ~ -i eth0; ~ -o ovn+; ~ -i lo; -m comment --comment -j
+-m comment --comment "a -j DROP"
 -m addrtype ~ --src-type LOCAL; -m addrtype ~ --dst-type LOCAL; -m addrtype ~ --dst-type MULTICAST
 -m connmark ~ --mark 2/2; -m mark ~ --mark 4/6; -m mark ~ --mark 5; -m state ~ --state NEW,INVALID
 -m conntrack ~ --ctstate ESTABLISHED; -m conntrack ~ --ctstate DNAT; -m conntrack ~ --ctstate SNAT,UNTRACKED
 -p tcp -m multiport ~ --sports 1,8000:9000; -p tcp -m multiport ~ --dports 80,81; -p udp -m multiport ~ --ports 8080
 -m physdev ~ --physdev-is-in; -m pkttype ~ --pkt-type unicast; -m pkttype ~ --pkt-type broadcast
 -p sctp ~ --sport 8080; -p sctp ~ --dport 8080; -p udp ~ --sport 8080; -p udp ~ --dport 5000:6000
--p tcp ~ --sport 8080; -p tcp ~ --dport 70:90; -p tcp --sport 5001 --dport 8080; -p tcp ~ --syn; -p tcp ~ --tcp-flags ALL ACK
+-p tcp ~ --sport 8080; -p tcp ~ --dport 70:90; -p tcp --sport 5001 --dport 8080; -p tcp ~ --syn
+-p tcp ~ --tcp-flags ALL ACK
 -m statistic --mode random ~ --probability 1; -m statistic --mode nth ~ --every 1 --packet 0"""
 IPTABLES = {
     4: f"""{BOTH}; ~ -s 172.18.0.0/29; ~ -d 10.16.0.8; ~ -f; -p icmp -m icmp ~ --icmp-type 8; -p icmp --icmp-type any
@@ -69,8 +72,10 @@ IPTABLES = {
 }
 RECEIVED = "-m rpfilter; -m rpfilter --validmark --invert; -m rpfilter --loose --validmark"
 SENT = "-m owner ~ --uid-owner 0; -m owner ~ --uid-owner 1-9; -m owner ~ --gid-owner 7"
-NFT = """ip saddr ~ 172.18.0.0/29; ip daddr ~ 10.16.0.1-10.16.0.9; ip6 saddr ~ { fc00:18::1, fd00::/8 }; ip6 daddr ~ fc00:18::12
-meta l4proto { tcp, udp } th sport ~ 8080; meta l4proto tcp th dport ~ { 80, 5000-5003 }; tcp sport > 5002; tcp dport <= 80
+NFT = """ip saddr ~ 172.18.0.0/29; ip daddr ~ 10.16.0.1-10.16.0.9; ip6 saddr ~ { fc00:18::1, fd00::/8 }
+ip6 daddr ~ fc00:18::12
+meta l4proto { tcp, udp } th sport ~ 8080; meta l4proto tcp th dport ~ { 80, 5000-5003 }; tcp sport > 5002
+tcp dport <= 80
 udp sport < 8080; udp dport >= 8080; sctp sport ~ 1; sctp dport ~ 1; ip protocol ~ icmp; ip6 nexthdr ~ icmpv6
 icmpv6 type nd-neighbor-solicit ip6 hoplimit ~ 255; tcp flags ~ syn; tcp flags & (syn | ack) ~ syn; tcp flags == ack
 icmp type ~ echo-request; icmpv6 type ~ { echo-reply, 1 }; meta nfproto ~ ipv6; meta iif ~ lo; meta oif ~ eth0
@@ -170,7 +175,7 @@ def test_conditions_count_the_same_packets(iptables: str, monkeypatch: pytest.Mo
             assert outcome(record) == "works", record.steps
             assert network.connects(flow)
             real = counters(network, iptables)
-            assert not unknown
+            assert real.total() and not unknown
             assert {
                 text: (predicted[text], real[text]) for text in real if predicted[text] != real[text]
             } == {}, flow

@@ -6,6 +6,9 @@ import re
 
 import pytest
 
+from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
+from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.ovn.linux.netlink import parse_nft_tables
 from ko_tui.ovn.linux.nft_statements import STATEMENTS
 from ko_tui.ovn.linux.routing import ROUTE_ATTRIBUTES, RULE_ACTIONS, SELECTORS
 from ko_tui.ovn.linux.targets import TARGETS, WITHOUT_EFFECT
@@ -28,7 +31,8 @@ MARKED_WAY = f"""ip rule add fwmark 1 lookup 100; ip route add {POD} via 100.64.
 sysctl net.ipv4.conf.ovn0.rp_filter=1; mangle PREROUTING -j MARK --set-mark 1; mangle OUTPUT -j MARK --set-mark 1"""
 RELOAD = 'rules=$(nft list ruleset); nft flush ruleset; echo "$rules" | nft -f -'
 SIDECAR = "nat OUTPUT -m owner --uid-owner 1337 -j RETURN; nat OUTPUT -p tcp -j REDIRECT --to-ports"
-CHAINS = "nft 'table inet t { chain back { return; }; chain stop { drop; }; set seen { type ipv4_addr; flags dynamic; }; }'"
+CHAINS = """nft 'table inet t { chain back { return; }; chain stop { drop; }
+set seen { type ipv4_addr; flags dynamic; }; }'"""
 WORKS = [
     (OUT, """for target in 'AUDIT --type drop' 'CHECKSUM --checksum-fill' 'CLASSIFY --set-class 1:1' 'DSCP --set-dscp 8' \
         'LOG --log-prefix -j' NFLOG 'TCPMSS --set-mss 900' 'TOS --set-tos 16'
@@ -49,7 +53,8 @@ WORKS = [
         meta nftrace set 1; tcp option maxseg size set 900; tcp dport vmap {{ 80 : goto stop, 8080 : accept }}'"""),
     (IN6, "chain filter input 0 'reject with icmp host-unreachable'"),
     (IN._replace(protocol="udp"), "chain filter input 0 'reject with tcp reset'"),
-    (IN_80, f"""chain nat prerouting 5 'tcp dport 80 dnat ip to numgen random mod 2 map {{ 0 : {POD} . 8080, 1 : 10.16.0.9 . 8080 }}'
+    (IN_80, f"""chain nat prerouting 5 'tcp dport 80 dnat ip to \
+        numgen random mod 2 map {{ 0 : {POD} . 8080, 1 : 10.16.0.9 . 8080 }}'
         chain filter prerouting 0 'tcp dport 80 drop'; chain nat postrouting 0 'masquerade fully-random'"""),
     (IN6._replace(port=80), f"""chain nat prerouting 0 'tcp dport 80 dnat ip6 to [{POD6}]:8080'
         chain nat postrouting 0 'snat ip6 to fd00:100:64::2'; ip6tables -t raw -A PREROUTING -d fc00:18::1 -j DROP"""),
@@ -60,6 +65,12 @@ WORKS = [
         mtu lock 1300 advmss 900 initcwnd 9 initrwnd 9 hoplimit 64"""),
     (OUT, f"ip nexthop add id 1 via 100.64.0.1 dev ovn0; ip route add {POD} nhid 1"),
     (Flow("node", POD6), f"ip route add {POD6} via fd00:100:64::1 pref high expires 900"),
+    (IN_80, f"""nat PREROUTING -m recent --rcheck --seconds 9 --reap {TO_POD}
+        nat PREROUTING -m statistic --mode random --probability 0.5 -m recent --set {TO_POD}
+        nat PREROUTING -p tcp -j DNAT --to 10.16.0.9:8080"""),
+    (IN_80, f"""{CHAINS}; nat PREROUTING -j MARK --set-mark 1; nft add chain inet t pod
+        nft add rule inet t pod 'update @seen {{ ip saddr }} meta l4proto tcp dnat ip to {POD}:8080'
+        chain nat prerouting -100 'ip saddr @seen goto pod; numgen random mod 1 vmap {{ 0 : goto pod }}'"""),
     (OUT, "ip rule add pref 1 goto 32766; ip rule add pref 2 prohibit"),
 ]  # fmt: skip
 FAILS = [
@@ -188,6 +199,29 @@ def test_usual_node_is_read_to_the_end(name: str) -> None:
                     assert_agrees(network, Flow(sender, *target))
             for flow in (Flow("server", outside), Flow("client", pod), Flow("client", node, protocol="udp")):
                 assert_agrees(network, flow)
+
+
+def test_rules_around_ipvs_are_read_to_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Not every kernel has IPVS, so no packet is sent."""
+    targets = (("10.96.1.10", 80), ("203.0.113.80", 80), (NODE, 30080))
+    servers = {("tcp", f"{address}:{port}"): [f"{POD}:8080"] for address, port in targets}
+    monkeypatch.setattr(Stack, "virtual_servers", lambda _: servers)
+    with linux_network() as network:
+        network.change(
+            f"cd {FIXTURES}/real/node\n{LOADERS}\n{KUBE_OVN}; restore kube-proxy-nftables; . ./ipvs.sh"
+        )
+        flows = [Flow(sender, *target) for sender in ("client", "server", "node") for target in targets]
+        assert {outcome(network.predict(flow)) for flow in flows} == {"works"}
+        assert assert_agrees(network, Flow("client", "10.96.1.10")) == "fails"
+
+
+def test_iptables_writes_nothing_that_needs_nft() -> None:
+    with linux_network() as network:
+        network.change(
+            f"cd {FIXTURES}/real/node\n{LOADERS}\n{KUBE_OVN}; restore ufw; iptables -t raw -A OUTPUT -j TRACE"
+        )
+        tables = parse_nft_tables(network.read("", *LIST_NFT_TABLES, "raw,mangle,filter,nat").stdout)
+    assert {table.needs_nft for table in tables} == {False}
 
 
 def test_each_listed_item_has_a_case() -> None:

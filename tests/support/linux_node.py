@@ -39,7 +39,7 @@ BOUND_PORT = 9100  # on the node, only for eth0
 SOURCES = {"client": ("172.18.0.1", "fc00:18::1"), "server": ("10.16.0.8", "fd00:10:16::8"), "node": ("", "")}
 _SETTINGS = """cd /proc/sys/net; echo 0 >ipv6/conf/default/accept_dad; echo 0 0 >ipv4/ping_group_range
 echo 0 >ipv6/conf/default/router_solicitations; echo 0 >ipv4/conf/all/rp_filter; echo 0 >ipv4/conf/default/rp_filter
-echo 1 >ipv4/ip_forward; echo 1 >ipv6/conf/all/forwarding"""
+echo 2 >ipv4/conf/all/arp_announce; echo 1 >ipv4/ip_forward; echo 1 >ipv6/conf/all/forwarding"""
 _DEVICES = {
     "node": """link add eth0 up type veth peer name eth0 netns {client}
         link add ovn0 up type veth peer name eth0 netns {server}

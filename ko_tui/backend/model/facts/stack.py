@@ -148,7 +148,8 @@ class Stack(Struct, frozen=True):
 
     def base_chains(self, *, has_nat: bool = True) -> Iterator[BaseChain]:
         """Yield the chains for IP packets. Without ``has_nat``, the large tables of kube-proxy are not read."""
-        for name in IPTABLES_TABLES if has_nat else _WITHOUT_NAT:
+        names = IPTABLES_TABLES if has_nat else _WITHOUT_NAT
+        for name in names:
             for table in self._tables_as_loaded(name):
                 yield from table.base_chains()
         yield from self.chains_of_family("inet")
