@@ -213,6 +213,38 @@ def test_nftables_table_is_not_taken_for_empty(lab: RunningLab) -> None:
         document = run_json(lab, "trace", CLIENT, *POD.split()).document
     assert document["scope"] == "ovn"
     assert [step["place"] for step in document["steps"] if step["kind"] == "unread"] == [SERVER]
+    assert "has nft" in str(document["steps"])
+
+
+@pytest.mark.parametrize(("port", "status"), [(8080, 1), (22, 0)])
+def test_nftables_of_a_node_are_read_in_kube_proxy(lab: RunningLab, port: int, status: int) -> None:
+    table = f"table inet own {{ chain c {{ type filter hook forward priority 0; tcp dport {port} drop; }}; }}"
+    with changed(lab, f"{NODE}: nft '{table}'", f"{NODE}: nft delete table inet own"):
+        assert connects(lab, NODE_PORT, attempts=1 if status else 20) is (status == 0)
+        before = len(lab.audit)
+        answer = run_json(lab, "trace", CLIENT, *NODE_PORT.split())
+    assert answer.status == status, answer.explanation
+    assert ("tcp dport 8080 drop" in answer.explanation) is bool(status)
+    assert sum("/kube-proxy-" in request.path for request in lab.audit[before:]) == 1
+
+
+@pytest.mark.parametrize(
+    ("position", "port", "status", "names"),
+    [(1, 15001, 1, "listens on TCP 15001"), (1, 7070, 3, "local proxy"), (0, 15001, 3, "--uid-owner")],
+    ids=["dead proxy", "proxy listens", "either container may be the client"],
+)
+def test_sidecar_is_known_by_its_user(
+    lab: RunningLab, position: int, port: int, status: int, names: str
+) -> None:
+    proxy = {"name": "mesh", "image": "mesh", "securityContext": {"runAsUser": 1337}}
+    redirect = f"iptables -t nat -A OUTPUT -p tcp -m owner ! --uid-owner 1337 -j REDIRECT --to-ports {port}"
+    lab.patch("Pod", "server", "default", lambda pod: pod["spec"]["containers"].insert(position, proxy))
+    try:
+        with changed(lab, f"{CLIENT}: {redirect}", f"{CLIENT}: iptables -t nat -F"):
+            answer = run_json(lab, "trace", CLIENT, *POD.split())
+    finally:
+        lab.patch("Pod", "server", "default", lambda pod: pod["spec"]["containers"].remove(proxy))
+    assert (answer.status, names in answer.explanation) == (status, True), answer.explanation
 
 
 @pytest.mark.parametrize("option", ["--ovn-only", "--read-only-strict"])

@@ -27,21 +27,25 @@ chain() { echo "table ${family:-inet} t { chain c$n { type $1 hook $2 priority $
 ODD = "-m length --length 1:999"  # not evaluated
 TO_POD = f"-p tcp -j DNAT --to-destination {POD}:8080"
 MARK_BLOCKS = f"ip rule add fwmark 1 to {POD} prohibit; ip rule add fwmark 1 to 172.18.0.1 prohibit"
-MARKED_WAY = f"""ip rule add fwmark 1 lookup 100; ip route add {POD} via 100.64.0.1 table 100; ip route add {POD} via 172.18.0.1
+MARKED_WAY = f"""ip rule add fwmark 1 lookup 100; ip route add {POD} via 100.64.0.1 table 100
+ip route add {POD} via 172.18.0.1
 sysctl net.ipv4.conf.ovn0.rp_filter=1; mangle PREROUTING -j MARK --set-mark 1; mangle OUTPUT -j MARK --set-mark 1"""
 RELOAD = 'rules=$(nft list ruleset); nft flush ruleset; echo "$rules" | nft -f -'
 SIDECAR = "nat OUTPUT -m owner --uid-owner 1337 -j RETURN; nat OUTPUT -p tcp -j REDIRECT --to-ports"
 CHAINS = """nft 'table inet t { chain back { return; }; chain stop { drop; }
 set seen { type ipv4_addr; flags dynamic; }; }'"""
 WORKS = [
-    (OUT, """for target in 'AUDIT --type drop' 'CHECKSUM --checksum-fill' 'CLASSIFY --set-class 1:1' 'DSCP --set-dscp 8' \
-        'LOG --log-prefix -j' NFLOG 'TCPMSS --set-mss 900' 'TOS --set-tos 16'
+    (OUT, """for target in 'AUDIT --type drop' 'CHECKSUM --checksum-fill' 'CLASSIFY --set-class 1:1' \
+        'DSCP --set-dscp 8' 'LOG --log-prefix -j' NFLOG 'TCPMSS --set-mss 900' 'TOS --set-tos 16'
         do mangle OUTPUT -p tcp --syn -m length --length 1:999 -j $target; done; raw OUTPUT -j TRACE"""),
-    (IN, f"filter INPUT -p udp {ODD} -j DROP; filter INPUT {ODD} -j ACCEPT; mangle PREROUTING {ODD} -j MARK --set-mark 1"),
+    (IN, f"""filter INPUT -p udp {ODD} -j DROP; filter INPUT {ODD} -j ACCEPT
+        mangle PREROUTING {ODD} -j MARK --set-mark 1"""),
     (IN, "iptables -N a; filter a -j RETURN; filter a -j DROP; filter INPUT -g a; filter INPUT -j DROP"),
-    (IN_80, f"""nat PREROUTING {TO_POD} --persistent; nat POSTROUTING -p tcp -j MASQUERADE --to-ports 7 --random --random-fully
+    (IN_80, f"""nat PREROUTING {TO_POD} --persistent
+        nat POSTROUTING -p tcp -j MASQUERADE --to-ports 7 --random --random-fully
         raw PREROUTING -i ovn0 -p tcp ! --dport 7 -j DROP"""),
-    (THROUGH, "nat POSTROUTING -j SNAT --to-source 100.64.0.2 --random --random-fully --persistent; raw PREROUTING -d 172.18.0.1 -j DROP"),
+    (THROUGH, """nat POSTROUTING -j SNAT --to-source 100.64.0.2 --random --random-fully --persistent
+        raw PREROUTING -d 172.18.0.1 -j DROP"""),
     (OUT_80, f"nat OUTPUT {TO_POD}; iptables-legacy -t nat -A OUTPUT {TO_POD}"),
     (OUT, f"{MARK_BLOCKS}; filter OUTPUT -j MARK --set-xmark 1/1"),
     (IN, f"{MARK_BLOCKS}; mangle PREROUTING -j MARK --set-mark 1"),
@@ -58,8 +62,10 @@ WORKS = [
         chain filter prerouting 0 'tcp dport 80 drop'; chain nat postrouting 0 'masquerade fully-random'"""),
     (IN6._replace(port=80), f"""chain nat prerouting 0 'tcp dport 80 dnat ip6 to [{POD6}]:8080'
         chain nat postrouting 0 'snat ip6 to fd00:100:64::2'; ip6tables -t raw -A PREROUTING -d fc00:18::1 -j DROP"""),
-    (IN_80, f"nat PREROUTING {TO_POD}; chain nat prerouting -99 'tcp dport 80 redirect to 9'; chain filter prerouting -199 notrack"),
-    (IN, "family=netdev chain filter 'ingress device eth0' 0 'tcp dport 22 drop'; family=bridge chain filter input 0 drop"),
+    (IN_80, f"""nat PREROUTING {TO_POD}; chain nat prerouting -99 'tcp dport 80 redirect to 9'
+        chain filter prerouting -199 notrack"""),
+    (IN, """family=netdev chain filter 'ingress device eth0' 0 'tcp dport 22 drop'
+        family=bridge chain filter input 0 drop"""),
     (OUT, f"""ip rule add tos 0x10 lookup main; ip rule add uidrange 5-9 prohibit; ip rule add oif ovn0 prohibit
         ip route add {POD} via 100.64.0.1 dev ovn0 src 100.64.0.2 metric 3 proto static scope global onlink \
         mtu lock 1300 advmss 900 initcwnd 9 initrwnd 9 hoplimit 64"""),
@@ -92,7 +98,7 @@ FAILS = [
     (IN, "filter INPUT -j ACCEPT; chain filter input 0 'policy drop'"),
     (IN, "chain filter input 0 'policy drop; ct state new accept'"),
     (IN, f"{CHAINS}; chain filter input 0 'policy drop; goto back; accept'"),
-    (IN, "filter INPUT; nft add rule ip filter INPUT ip saddr 172.18.0.1-172.18.0.5 counter drop"),
+    (IN, "filter INPUT; nft add rule ip filter INPUT ip saddr { 172.18.0.1, 172.18.0.5 } counter drop"),
     (IN, "nft 'table ip filter { chain own { type filter hook input priority 0; drop; }; }'"),
     (Flow("node", POD6), "ip6tables -A INPUT -p 58 -m hl --hl-eq 255 -j DROP"),
     (Flow("node", POD6), "chain filter postrouting 0 'meta l4proto 58 ip6 hoplimit 255 drop'"),
@@ -114,9 +120,12 @@ UNREAD = [
     (IN, "raw PREROUTING -j CT --zone 3", "zone"),
     (OUT, f"{MARK_BLOCKS}; mangle OUTPUT {ODD} -j MARK --set-mark 1", "length"),
     (IN, f"raw PREROUTING {ODD} -j MARK --set-mark 1; filter INPUT -m mark --mark 1 -j DROP", "length"),
-    (IN, "ipset create s hash:ip; filter INPUT -j SET --add-set s src --exist; filter INPUT -m set --match-set s src -j DROP", "match-set"),
-    (IN, "ipset create s hash:net,iface; ipset add s 172.0.0.0/8,eth0; filter INPUT -m set --match-set s src,src -j DROP", "match-set"),
-    (IN, "ipset create s hash:net; ipset add s 172.18.0.1 nomatch; filter INPUT -m set --match-set s src -j DROP", "match-set"),
+    (IN, """ipset create s hash:ip; filter INPUT -j SET --add-set s src --exist
+        filter INPUT -m set --match-set s src -j DROP""", "match-set"),
+    (IN, """ipset create s hash:net,iface; ipset add s 172.0.0.0/8,eth0
+        filter INPUT -m set --match-set s src,src -j DROP""", "match-set"),
+    (IN, """ipset create s hash:net; ipset add s 172.18.0.1 nomatch
+        filter INPUT -m set --match-set s src -j DROP""", "match-set"),
     (IN, f"{CHAINS}; chain filter input 0 'update @seen {{ ip saddr }}; ip saddr @seen drop'", "ip saddr @seen drop"),
     (OUT_80, f"nat OUTPUT {TO_POD}; iptables-legacy -t nat -A OUTPUT -p tcp -j DNAT --to :9", ":8080; .* :9"),
     (IN_80, f"nat PREROUTING {TO_POD}-8081", "8081"),
@@ -128,7 +137,8 @@ UNREAD = [
     (IN, "chain filter 'ingress device eth0' 0 drop", "inet t"),
     (IN, "family=netdev chain filter 'ingress device eth0' 0 'policy drop; ip protocol tcp accept'", "netdev t"),
     (IN, "family=arp chain filter input 0 'arp operation request drop'", "arp t"),
-    (IN, "tc qdisc add dev eth0 ingress; tc filter add dev eth0 ingress u32 match u32 0 0 action mirred egress redirect dev lo", "tc"),
+    (IN, """tc qdisc add dev eth0 ingress
+        tc filter add dev eth0 ingress u32 match u32 0 0 action mirred egress redirect dev lo""", "tc"),
     (IN, "tc qdisc add dev eth0 clsact; tc filter add dev eth0 egress bpf bytecode '1,6 0 0 0'", "tc"),
     (OUT, "ip rule add tos 0x10 prohibit", "tos"),
     (OUT, f"ip route add {POD} via 100.64.0.1 hoplimit 1", "hoplimit"),
@@ -215,13 +225,14 @@ def test_rules_around_ipvs_are_read_to_the_end(monkeypatch: pytest.MonkeyPatch) 
         assert assert_agrees(network, Flow("client", "10.96.1.10")) == "fails"
 
 
-def test_iptables_writes_nothing_that_needs_nft() -> None:
+def test_only_a_table_with_a_native_rule_needs_nft() -> None:
     with linux_network() as network:
         network.change(
             f"cd {FIXTURES}/real/node\n{LOADERS}\n{KUBE_OVN}; restore ufw; iptables -t raw -A OUTPUT -j TRACE"
         )
+        network.change("nft add rule ip nat OUTPUT ip saddr 10.0.0.1-10.0.0.5 counter")
         tables = parse_nft_tables(network.read("", *LIST_NFT_TABLES, "raw,mangle,filter,nat").stdout)
-    assert {table.needs_nft for table in tables} == {False}
+    assert [table[:2] for table in tables if table.needs_nft] == [("ip", "nat")]
 
 
 def test_each_listed_item_has_a_case() -> None:

@@ -172,3 +172,19 @@ def test_the_files_in_deploy_are_what_the_command_prints(profile: Profile) -> No
 def test_cel_strings_mean_their_text(text: str) -> None:
     environment = celpy.Environment()
     assert str(environment.program(environment.compile(cel_string(text))).evaluate({})) == text
+
+
+@pytest.mark.parametrize("profile", PROFILES)
+def test_only_the_listing_of_nftables_runs_beside_kube_proxy(profile: Profile) -> None:
+    policy, _binding, role, _ = rbac_objects(profile, namespace="kube-ovn")[-4:]
+    assert (role["metadata"]["namespace"], role["rules"][0]["resources"]) == ("kube-system", ["pods/exec"])
+    admission = Admission(policy)
+
+    def admits(pod: str, command: str) -> bool:
+        return admission.refusal({"command": command.split()}, [f"ko-tui:{profile}"], pod=pod) is None
+
+    assert admits("kube-system/kube-proxy-a", "nft -j list table ip6 kube-proxy")
+    assert admits("kube-ovn/ovs-ovn-a", "ip addr show")
+    assert not admits("kube-system/etcd-a", "nft -j list table ip6 kube-proxy")
+    assert not admits("kube-system/kube-proxy-a", "ip addr show")
+    assert not admits("kube-system/kube-proxy-a", "nft -j flush table ip6 kube-proxy")

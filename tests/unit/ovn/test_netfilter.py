@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+import json
+import lzma
 from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
 
-from ko_tui.ovn.linux.matches import IpSet, parse_ipsets
-from ko_tui.ovn.linux.netfilter import Decision, Traversal, parse_tables
-from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.linux.hooks import Hook, pass_hook
+from ko_tui.ovn.linux.ipsets import IpSet, parse_ipsets
+from ko_tui.ovn.linux.netfilter import parse_tables
+from ko_tui.ovn.linux.nftables import NftTable
+from ko_tui.ovn.linux.packet import KernelPacket, in_range
+from ko_tui.ovn.linux.rules import Context
+from ko_tui.ovn.linux.traversal import Traversal, Way
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
 
 RECORDED = Path(__file__).parents[2] / "fixtures/real/node"
 NODE, OUTSIDE, POD = "172.18.0.12", "172.18.0.1", "10.16.0.8"
@@ -19,17 +26,18 @@ class Node:
     def ipsets(self) -> Mapping[str, IpSet]:
         return parse_ipsets((RECORDED / "ipset-save.txt").read_text())
 
-    def is_local(self, address: str) -> bool:
-        return address == NODE
+    def address_type(self, address: str) -> str:
+        return "local" if address == NODE else "unicast"
 
 
-def decide(name: str, hook: str, packet: KernelPacket) -> list[Decision]:
+def decide(name: str, hook: str, packet: KernelPacket) -> list[Way]:
     [table] = (
         table for table in parse_tables((RECORDED / "iptables-save.txt").read_text()) if table.name == name
     )
-    traversal = Traversal(table.chain, Node())
-    decisions = traversal.run(hook, packet)
-    assert not traversal.undecided
+    traversal = Traversal(Context(Node()))
+    [chain] = (chain for chain in table.base_chains() if chain.hook == hook)
+    decisions = traversal.run(chain, [Way(packet)])
+    assert not traversal.doubts
     return decisions
 
 
@@ -44,7 +52,7 @@ def decide(name: str, hook: str, packet: KernelPacket) -> list[Decision]:
 )
 def test_node_port_leads_to_each_endpoint(source: str, port: int, endpoints: list[str], mark: int) -> None:
     decisions = decide("nat", "PREROUTING", KernelPacket(source, NODE, "tcp", port))
-    assert [decision.rule.to[0] for decision in decisions if decision.rule] == endpoints
+    assert [decision.to for decision in decisions if decision.rule] == endpoints
     assert {decision.packet.mark for decision in decisions} == {mark}
 
 
@@ -60,4 +68,27 @@ def test_node_port_leads_to_each_endpoint(source: str, port: int, endpoints: lis
     ],
 )
 def test_target(table: str, hook: str, packet: KernelPacket, target: str) -> None:
-    assert [decision.target for decision in decide(table, hook, packet)] == [target]
+    assert [decision.target or "ACCEPT" for decision in decide(table, hook, packet)] == [target]
+
+
+def test_json_of_a_newer_nft_leads_to_each_endpoint_or_names_the_drop() -> None:
+    items = json.loads(lzma.decompress((RECORDED / "kube-proxy.nft.json.xz").read_bytes()))["nftables"]
+    own = [item for item in items if next(iter(item.values())).get("family") == "ip"]
+    chains = list(NftTable(json.dumps({"nftables": own})).base_chains())
+
+    def send(address: str) -> list[Way]:
+        return pass_hook(
+            Traversal(Context(Node())), Hook("OUTPUT"), chains, KernelPacket(NODE, address, "udp", 53)
+        )
+
+    assert [(way.packet.target, way.packet.mark, way.doubt) for way in send("10.96.0.10")] == [
+        ("10.16.0.3:53", 0x4000, ""),
+        ("10.16.0.5:53", 0x4000, ""),
+    ]
+    [lost] = send("10.96.1.14")
+    assert lost.rule.text.startswith("ip kube-proxy cluster-ips-check: ip daddr 10.96.0.0/12 drop comment")
+
+
+@pytest.mark.parametrize(("ports", "holds"), [("1024:65535", True), ("51820", False), ("45000:65535", None)])
+def test_port_of_a_client_stands_for_all_ephemeral_ones(ports: str, holds: bool | None) -> None:
+    assert in_range(DEFAULT_SOURCE_PORT, ports) is holds

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE, tool_container
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS, PodRef, ProgramStartError
-from ko_tui.backend.model.facts.nodes import TIMEOUT, node_fact
+from ko_tui.backend.model.facts.nodes import node_fact
 from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import ClusterError
@@ -19,6 +19,7 @@ from ko_tui.i18n import tr
 
 KUBE_PROXY = "kube-proxy"  # the name of its table, and the label of its pods
 _NOT_FOUND = 127  # the exit status of nsenter
+_TIMEOUT = 30.0  # seconds; nft takes about 5 for 5,000 Services
 _IMAGE_AGE = 600.0  # seconds
 
 
@@ -31,7 +32,7 @@ def nft_listing(cluster: Cluster, node: str, netns: str, table: str) -> str:
         with suppress(ProgramStartError):
             if (
                 pod not in without_nft
-                and (run := cluster.run(pod, argv, timeout=TIMEOUT)).exit_code != _NOT_FOUND
+                and (run := cluster.run(pod, argv, timeout=_TIMEOUT)).exit_code != _NOT_FOUND
             ):
                 return require_success(run).stdout
         without_nft.add(pod)

@@ -24,6 +24,7 @@ class Admission:
 
         spec = policy["spec"]
         self._said: dict[str, str | None] = {}
+        self._reads_pod = "request.name" in json.dumps(spec)
         self._environment = celpy.Environment()
         self._conditions = [self._compile(c["expression"]) for c in spec.get("matchConditions") or ()]
         self._variables = {v["name"]: self._compile(v["expression"]) for v in spec.get("variables") or ()}
@@ -42,19 +43,29 @@ class Admission:
         return program.evaluate
 
     def refusal(
-        self, options: Mapping[str, Any], groups: Sequence[str], subresource: str = "exec"
+        self, options: Mapping[str, Any], groups: Sequence[str], subresource: str = "exec", pod: str = ""
     ) -> str | None:
         """The message of the first validation that fails; None when the policy admits or is not about this user."""
-        about = json.dumps([dict(options), list(groups), subresource], sort_keys=True)
+        about = json.dumps(
+            [dict(options), list(groups), subresource, self._reads_pod and pod], sort_keys=True
+        )
         if about not in self._said:  # an evaluation takes a twentieth of a second
-            self._said[about] = self._evaluate(options, groups, subresource)
+            self._said[about] = self._evaluate(options, groups, subresource, pod)
         return self._said[about]
 
-    def _evaluate(self, options: Mapping[str, Any], groups: Sequence[str], subresource: str) -> str | None:
+    def _evaluate(
+        self, options: Mapping[str, Any], groups: Sequence[str], subresource: str, pod: str
+    ) -> str | None:
         import celpy
         import celpy.celtypes as cel
 
-        request = {"userInfo": {"groups": list(groups)}, "subResource": subresource}
+        namespace, _, name = pod.partition("/")
+        request = {
+            "namespace": namespace,
+            "name": name,
+            "userInfo": {"groups": list(groups)},
+            "subResource": subresource,
+        }
         known: Any = celpy.json_to_cel({"object": dict(options), "request": request, "variables": {}})
         if not all(condition(known) for condition in self._conditions):
             return None
@@ -75,7 +86,7 @@ class Admissions:
         self._compiled: dict[str, Admission] = {}
 
     def check(self, user: User, options: Mapping[str, Any], pod: str, subresource: str) -> None:
-        """ApiError as the real server answers, when a bound policy denies the connection."""
+        """ApiError as the real server answers, when a bound policy denies the connection to ``NAMESPACE/NAME``."""
         bindings, _ = self._store.all(self._catalogue.of("ValidatingAdmissionPolicyBinding"))
         denying = {
             entry.object["spec"]["policyName"]
@@ -95,11 +106,12 @@ class Admissions:
             )
             if name not in denying or not about:
                 continue
-            said = self._of(policy).refusal(options, user.all_groups, subresource)
+            said = self._of(policy).refusal(options, user.all_groups, subresource, pod)
             if said is not None:
                 raise ApiError(
                     403,
-                    f"pods \"{pod}\" is forbidden: ValidatingAdmissionPolicy '{name}' with binding '{name}' "
+                    f'pods "{pod.partition("/")[2]}" is forbidden: '
+                    f"ValidatingAdmissionPolicy '{name}' with binding '{name}' "
                     f"denied request: {said}",
                 )
 

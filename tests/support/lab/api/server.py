@@ -207,7 +207,7 @@ class ApiServer:
                 self.rbac.check(user, Ask("create", "", "pods", "exec", ask.namespace, ask.name))
             command = pod_requests.command(request, where, self.controllers)
             options = pod_requests.exec_options(request)
-            self.admissions.check(user, options, where.name, where.subresource)
+            self.admissions.check(user, options, f"{where.namespace}/{where.name}", where.subresource)
             return await execution.execute(request, command, self.faults, user.name)
         if where.kind.kind == "Pod" and where.subresource == "log":
             pod, container, file = pod_requests.log(request, where, self.controllers)
