@@ -44,16 +44,6 @@ def follow_lines(paths: Sequence[PathCapture]) -> list[Line]:
     return lines + _probe_note(paths)
 
 
-def count_lines(paths: Sequence[PathCapture]) -> list[Line]:
-    """Return the counts of each path while the captures still run."""
-    source, target = _end_names(paths[0])
-    text = tr("Counting the packets from {source} to {target}.", source=source, target=target)
-    lines = text_lines(text, indent=" ")
-    for path in paths:
-        lines += [BLANK, *point_lines(path)]
-    return lines
-
-
 def verdict_lines(path: PathCapture) -> list[Line]:
     """Return what happened to the packets, why, and the next step."""
     if path.loss is not None:

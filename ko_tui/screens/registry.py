@@ -40,9 +40,7 @@ _SCREENS = _MODE_SCREENS | {
     "reached": "reach.sources:ReachScreen",
     "flows": "flows.logical:FlowsScreen",
     "node flows": "flows.openflow:NodeFlowsScreen",
-    "datapath": "trace.datapath:DatapathScreen",
     "text": "frame.text:TextScreen",
-    "follow": "trace.follow:FollowScreen",
     "repairs": "trace.repairs:RepairsScreen",
     "why not": "trace.why_not:WhyNotScreen",
     "explanation": "flows.explanation:ExplanationScreen",
@@ -87,13 +85,11 @@ def keys_of(screen: Screen[Any]) -> dict[str, list[str]]:
 
 def every_command() -> Iterator[tuple[str, Command]]:
     """Yield every command with the name of the screen where it works. This imports all screens."""
-    step_commands = commands_of(_load("widgets.step_list:StepList"))
     groups = [
         ("everywhere", EVERYWHERE),
         ("lists", (*MOVES, *SORTING)),
         ("grid", _load("widgets.cell_grid:SIDEWAYS")),
         ("trace result", _load("widgets.rail_view:STEPPING")),
-        ("datapath", [command for command in step_commands if command not in MOVES]),
     ]
     # ``vars`` leaves out inherited commands.
     groups += [(name, vars(_screen_class(name)).get("commands", ())) for name in _SCREENS]

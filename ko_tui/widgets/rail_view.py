@@ -13,17 +13,18 @@ from textual.message import Message
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, values_first
 from ko_tui.ovn.explain.model import Weight
+from ko_tui.ovn.explain.trace.rail import RailRow
 from ko_tui.render.lines import Line, plain
-from ko_tui.render.trace.rail import row_line, set_register_names
+from ko_tui.render.trace.rail import set_register_names
+from ko_tui.render.trace.whole_path import path_line
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView
 from ko_tui.widgets.shortcuts import Shortcut
-from ko_tui.widgets.step_list import count_pieces
 
 if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.ofproto_counts import FlowCount
+    from ko_tui.backend.paths.trace.ofproto_counts import LiveCounts
+    from ko_tui.backend.paths.trace.whole_path import WholePath
     from ko_tui.ovn.explain.model import ExplainedStage, PathStep
-    from ko_tui.ovn.explain.trace.rail import Rail, RailRow
     from ko_tui.util.filters import Filter
 
 STEPPING: tuple[Command, ...] = (
@@ -66,29 +67,36 @@ class RailView(LineView, inherit_bindings=False):
     class Refitted(Message):
         """The rows were fitted to a new size, so other stages may be folded now."""
 
-    def __init__(self, rail: Rail, *, id: str | None = None) -> None:
+    def __init__(self, rail: WholePath, *, id: str | None = None) -> None:
         super().__init__(id=id)
         self.rail = rail
         self.rows: list[RailRow] = []
-        self.counts: Mapping[int, FlowCount] | None = (
-            None  # packets of each stage's flow, by the stage's index
-        )
+        self.counts: LiveCounts | None = None  # of the OpenFlow flows
+        self.keys: Mapping[str, str] = {}  # of the screen's shortcuts, by their ids
         self._unfolded: bool | None = None  # None: as the height allows
         self._revealed: set[int] = set()  # folded stages that are shown anyway
         self._followed = (-1, "")  # a stage, and the register that was marked there
 
-    def show(self, rail: Rail) -> None:
+    def show(self, rail: WholePath) -> None:
         """Show a rail with the cursor on its deciding stage."""
         self.rail = rail
         self._revealed = {rail.deciding_stage()}
         self._followed = (-1, "")
-        self._list_rows(rail.deciding_stage(), rail.deciding_step())
+        self._list_rows(rail.deciding_row())
 
-    def extend(self, rail: Rail) -> None:
-        """Show the same stages with further rows. The cursor goes to one that loses the packet, or else stays."""
+    def extend(self, rail: WholePath, row: RailRow | None = None) -> None:
+        """Show the same stages with other rows. The cursor goes to ``row``, to a new place of loss, or else stays."""
+        deciding = rail.deciding_row()
+        row = row or (self.current_row if deciding == self.rail.deciding_row() else deciding)
         self.rail = rail
-        self._revealed.add(self.current_number)
-        self._list_rows(self.current_number, rail.deciding_step())
+        self._revealed |= {row.stage} if row.kind == "stage" else set()
+        with self.prevent(self.Moved):  # it would clear the message of a running task
+            self._list_rows(row)
+        self.post_message(self.Refitted())
+
+    @property
+    def current_row(self) -> RailRow:
+        return self.rows[self.cursor] if self.rows else RailRow("stage", -1)
 
     @property
     def current_step(self) -> PathStep | None:
@@ -120,21 +128,19 @@ class RailView(LineView, inherit_bindings=False):
         return len(self.rows)
 
     def selectable(self, index: int) -> bool:
-        return self.rows[index].kind in ("stage", "step")
+        return self.rows[index].kind in ("stage", "step", "checks", "table")
 
     def line(self, index: int) -> Line:
-        row = self.rows[index]
-        width = self.scrollable_content_region.width
-        is_traced = not self.rail.stages[row.stage].assumed
-        counts = count_pieces(self.counts, row.stage, width=0) if is_traced else ()
-        return row_line(self.rail, row, width, counts)
+        return path_line(
+            self.rail, self.rows[index], self.scrollable_content_region.width, self.keys, self.counts
+        )
 
     def plain(self, index: int) -> str:
         """Return a row with the name of its table and all its registers, for searching."""
         row = self.rows[index]
         stage = self.rail.stages[row.stage]
         hidden = [stage.stage.name, *set_register_names(stage)] if row.kind == "stage" else []
-        return " ".join([*plain(row_line(self.rail, row, UNCUT)).split(), *hidden, ""])
+        return " ".join([*plain(path_line(self.rail, row, UNCUT, self.keys)).split(), *hidden, ""])
 
     def set_filter(self, text: str) -> Filter:
         """Search all stages, also the folded ones."""
@@ -145,7 +151,7 @@ class RailView(LineView, inherit_bindings=False):
     def on_resize(self, _: events.Resize) -> None:
         if self.rows:
             with self.prevent(self.Moved):  # it would clear the message whose lines changed the height
-                self._list_rows(self.current_number, self.current_step)
+                self._list_rows(self.current_row)
             self.post_message(self.Refitted())
 
     def keep_cursor_in_sight(self) -> None:
@@ -168,9 +174,9 @@ class RailView(LineView, inherit_bindings=False):
             self.action_edge(1 if pages > 0 else -1)
 
     def action_unfold(self) -> None:
-        self._unfolded = self.folded_count > 0
+        self._unfolded = self.rows != self.rail.rows(Weight.IDLE, is_unfolded=True)
         self._revealed = {self.rail.deciding_stage()}
-        self._list_rows(self.current_number, self.current_step)
+        self._list_rows(self.current_row)
 
     def action_endpoint(self, step: int) -> None:
         self.post_message(self.EndpointWanted(step))
@@ -206,20 +212,23 @@ class RailView(LineView, inherit_bindings=False):
             return
         self._followed = (stage, name)
         self._revealed.add(stage)
-        self._list_rows(stage)
+        self._list_rows(RailRow("stage", stage))
 
-    def _list_rows(self, stage: int, step: PathStep | None = None) -> None:
-        """List the rows, with the cursor on a step, or else on a stage, or on the next one if that is folded."""
+    def _list_rows(self, wanted: RailRow) -> None:
+        """List the rows, with the cursor on the ``wanted`` one, or on the next stage if that is folded."""
         self.rows = self._fitting_rows()
-        stages = [index for index, row in enumerate(self.rows) if row.kind == "stage"]
-        later = (index for index in stages if self.rows[index].stage >= stage)
-        steps = (index for index, row in enumerate(self.rows) if step and row.step == step)
-        self.lines_changed(cursor=next(chain(steps, later), stages[-1] if stages else 0))
+        rows = [(index, row) for index, row in enumerate(self.rows) if self.selectable(index)]
+        same = (
+            index for index, row in rows if row.step and (row.step, row.table) == (wanted.step, wanted.table)
+        )
+        stages = [(index, row) for index, row in rows if row.kind == "stage"] or rows
+        later = (index for index, row in stages if row.stage >= wanted.stage)
+        self.lines_changed(cursor=next(chain(same, later), stages[-1][0] if stages else 0))
         self.post_message(self.Moved(self, self.cursor))
 
     def _fitting_rows(self) -> list[RailRow]:
         if self._unfolded:
-            return self.rail.rows(Weight.IDLE)
+            return self.rail.rows(Weight.IDLE, is_unfolded=True)
         weights = [weight for weight in Weight if self._unfolded is None or weight >= Weight.MINOR]
         opening = {self.rail.deciding_stage()}
         fitting = (weight for weight in weights if len(self.rail.rows(weight, opening)) <= self.size.height)
@@ -227,5 +236,5 @@ class RailView(LineView, inherit_bindings=False):
         free = self.size.height - len(self.rail.rows(least, opening))
         fills = self._unfolded is None and least is Weight.MINOR
         return self.rail.rows(
-            least, self._revealed | set(self.rail.register_setters()[:free] if fills else ())
+            least, self._revealed | set(self.rail.request.register_setters()[:free] if fills else ())
         )

@@ -66,6 +66,7 @@ class Shortcut(Enum):
     REACH = "W", N_("Show who can connect")
     FIX = "full_stop", N_("List repairs")
     HISTORY = "J", N_("Show its history")
+    PROBE = "p", N_("Try the connection")
     FOLLOW = "f", N_("Count real packets")
     CAPTURE = "c", N_("Capture its packets")
     LOGS = "L", N_("Follow its logs")

@@ -14,10 +14,10 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line
+from ko_tui.render.lines import Line, plain
 from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.stage_card import stage_card, stage_title
-from ko_tui.render.trace.steps import step_card, step_title
+from ko_tui.render.trace.whole_path import row_card
 from ko_tui.widgets.content import content
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rail_view import RailView
@@ -25,7 +25,8 @@ from ko_tui.widgets.rail_view import RailView
 if TYPE_CHECKING:
     from textual.content import Content
 
-    from ko_tui.ovn.explain.trace.rail import Rail
+    from ko_tui.backend.paths.trace.whole_path import WholePath
+    from ko_tui.ovn.explain.trace.rail import RailRow
 
 BORDER = 2  # rows or columns around a panel
 TITLE_MARGIN = 6  # cells of a border that its title cannot use
@@ -47,7 +48,7 @@ class SizedText(Widget):
 class TraceView(Container):
     """The rail beside or above the selected stage. Without room for a panel, the state is on the lower borders."""
 
-    def __init__(self, rail: Rail) -> None:
+    def __init__(self, rail: WholePath) -> None:
         super().__init__(classes="panes")
         self.rail_view = RailView(rail, id="stages")
         self._card = SizedText(self._card_lines, id="card")
@@ -61,14 +62,14 @@ class TraceView(Container):
         yield self._path_panel
         yield self._details
 
-    def show(self, rail: Rail) -> None:
+    def show(self, rail: WholePath) -> None:
         """Show another rail, at its deciding stage."""
         self.rail_view.show(rail)
         self._divide_height()
 
-    def extend(self, rail: Rail) -> None:
-        """Show the same stages with further rows."""
-        self.rail_view.extend(rail)
+    def extend(self, rail: WholePath, row: RailRow | None = None) -> None:
+        """Show the same stages with other rows; see :meth:`RailView.extend`."""
+        self.rail_view.extend(rail, row)
         self._divide_height()
 
     def show_stage(self) -> None:
@@ -80,9 +81,7 @@ class TraceView(Container):
         self._state.refresh()
         if stage is None:
             return
-        self._card_panel.set_titles(
-            step_title(view.current_step) if view.current_step else stage_title(stage)
-        )
+        self._card_panel.set_titles(self.step_card()[0] if view.current_step else stage_title(stage))
         if self._state_panel.display or view.current_step:
             self._path_panel.border_subtitle = self._card_panel.border_subtitle = None
             return
@@ -92,6 +91,11 @@ class TraceView(Container):
         self._card_panel.border_subtitle = content(
             [register_strip(view.rail.stages, view.current_number, width)]
         )
+
+    def step_card(self) -> tuple[str, list[Line]]:
+        """Return the title and the text of the part outside of OVN under the cursor."""
+        view = self.rail_view
+        return row_card(view.rail, view.current_row, view.keys, view.counts)
 
     def toggle_details(self) -> None:
         """Give the whole view to the rail, or show the selected stage again."""
@@ -122,14 +126,19 @@ class TraceView(Container):
         stages = tr("{count} stages", count=count)
         if folded:
             stages = tr("{count} stages, {folded} folded", count=count, folded=folded)
-        return f" {glyphs().dot} ".join((tr("Path"), stages, tr("enter explains one")))
+        hint = (
+            tr("packets: requests, replies")
+            if self.rail_view.rail.result.counts
+            else tr("enter explains one")
+        )
+        return f" {glyphs().dot} ".join((tr("Path"), stages, hint))
 
     def _card_lines(self, size: Size) -> Sequence[Line]:
         view = self.rail_view
         if view.current is None:
             return [[(tr("The trace has no stages."), "dim")]]
         if view.current_step:
-            lines = step_card(view.current_step, view.rail.trace.next_steps)
+            lines = filter(plain, self.step_card()[1])
             return [row for line in lines for row in fold(line, size.width, hanging=2)]
         return stage_card(view.rail.stages, view.current_number, size.width, size.height, view.register)
 

@@ -119,7 +119,18 @@ class Hop(Struct):
 
 
 PathPart = Literal[
-    "dns", "route", "device", "neighbour", "firewall", "nat", "proxy", "openflow", "wire", "socket", "probe"
+    "dns",
+    "route",
+    "device",
+    "neighbour",
+    "firewall",
+    "nat",
+    "proxy",
+    "openflow",
+    "wire",
+    "socket",
+    "hosts",
+    "probe",
 ]
 StepKind = Literal["plain", "rewrite", "drop", "doubt", "unread", "untested"]
 """An "unread" part is inside the cluster. An "untested" one cannot be read: a guest, or a physical network."""
@@ -132,6 +143,11 @@ class PathStep(Struct, frozen=True):
     place: str
     text: str
     kind: StepKind = "plain"
+
+    @property
+    def is_routine(self) -> bool:
+        """Whether it is a check that passes."""
+        return self.kind == "plain" and self.part != "probe"
 
 
 class ExplainedTrace(Struct, frozen=True):

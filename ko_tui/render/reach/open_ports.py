@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import groupby
 
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.reach.openings import UNKNOWN_STATES, Opening, OpenPorts
 from ko_tui.i18n import N_, abbreviate, join, tr
 from ko_tui.render.lines import BLANK, Line, Piece, text_lines
+from ko_tui.render.outcome import outcome_piece
 from ko_tui.render.port_ranges import ALL_PORTS_SCOPE, ports_text
-from ko_tui.render.status.signs import sign
 
 MAX_PEERS = 6
 _REASONS = {
@@ -24,16 +25,8 @@ _REASONS = {
 
 def opening_state(opening: Opening) -> Piece:
     """Return a sign and a word. There is no tick, because no node was queried."""
-    if opening.state in UNKNOWN_STATES:
-        return _signed("unknown", tr("unknown"))
-    if opening.state == "allowed":
-        return _signed("info", tr("allowed"))
-    return _signed("warning", tr("partly") if opening.state == "partly" else tr("one-way"))
-
-
-def _signed(severity: str, word: str) -> Piece:
-    glyph, tone = sign(severity)
-    return f"{glyph} {word}", tone
+    works = None if opening.state in UNKNOWN_STATES else opening.state == "allowed"
+    return outcome_piece(Outcome.of(works))
 
 
 def opening_reason(opening: Opening) -> str:

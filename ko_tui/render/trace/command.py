@@ -88,6 +88,10 @@ def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> I
     else:
         yield from path_lines(explained, page.width)
         yield from step_lines(explained.steps)
+    if result.counts:
+        from ko_tui.render.trace.whole_path import point_lines  # only a failed probe has counts
+
+        yield from point_lines(result.counts)
     if result.datapath is not None:
         from ko_tui.render.openflow import datapath_lines  # only --ovs needs it
 

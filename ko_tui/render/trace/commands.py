@@ -25,10 +25,8 @@ def command_lines(result: TraceResult, *, next_steps: bool = True, commands: boo
     If ``next_steps`` is False, the advice to use ``--why-not`` is left out. If only the reply is lost, the steps are
     those of the reply.
     """
-    return_path = result.return_path
-    failed = return_path.result if return_path is not None and return_path.why else result
     steps = [
-        step.text for step in failed.parts[-1].diagnosis.next_steps if next_steps or step.key != "why_not"
+        step.text for step in result.parts[-1].diagnosis.next_steps if next_steps or step.key != "why_not"
     ]
     lines = _command_section(text_for("ui.commands"), shell_commands(result)) if commands else []
     return lines + next_step_lines(steps)

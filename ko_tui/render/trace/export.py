@@ -12,6 +12,7 @@ from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.path import picture
 from ko_tui.render.trace.stages import sections, stage_lines, trace_lines
+from ko_tui.render.trace.whole_path import point_lines
 from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
@@ -63,6 +64,8 @@ def summary_lines(result: TraceResult) -> list[str]:
 def as_text(result: TraceResult, origin: str = "") -> str:
     """Return the summary, all stages and the commands as plain text. ``origin`` is from :func:`describe_origin`."""
     lines = trace_lines(result.whole, 120, everything=True)
+    if result.counts:
+        lines += [BLANK, *point_lines(result.counts)]
     if result.datapath is not None:
         lines += [BLANK, [("=== OpenFlow", "")], BLANK, *datapath_lines(result.datapath)]
     text = [*summary_lines(result), *([origin] if origin else []), *_plain(lines), "", *_commands(result)]

@@ -15,7 +15,6 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, plain, text_lines, warnings
-from ko_tui.render.openflow import summary_lines
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.trace.verdict import (
     entry_point_lines,
@@ -60,7 +59,7 @@ def _doubt_lines(result: TraceResult, keys: Mapping[str, str]) -> list[Line]:
     if (count := len(doubts) - MAX_WARNINGS) > 0:
         more = plural(count, "{count} more note: type :shell", "{count} more notes: type :shell")
         lines += text_lines(more, tone="dim", indent="   ")
-    return lines + (summary_lines(result.datapath)[:2] if result.datapath is not None else [])
+    return lines
 
 
 def _optional_lines(result: TraceResult, keys: Mapping[str, str]) -> Iterator[Line]:
@@ -79,7 +78,7 @@ def _optional_lines(result: TraceResult, keys: Mapping[str, str]) -> Iterator[Li
 def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
     """Return what to do next; "" where a named pod or Service gets the packet, since OVN has done its part."""
     explained = result.whole
-    if explained.cause_object is not None and "object" in keys:
+    if result.works is False and explained.cause_object is not None and "object" in keys:
         return _advice_to_open(explained.cause_object, keys)
     is_named = result.plan.destination.kind not in ("address", "node")
     if not explained.next_steps or (is_named and result.works and explained.verdict is Verdict.DELIVERED):

@@ -39,9 +39,9 @@ def row_line(rail: Rail, row: RailRow, width: int, counts: Sequence[Piece] = ())
     if row.kind == "stage":
         return _stage_line(rail.stages[row.stage], width, counts)
     if row.step is not None:
-        return _step_line(row.step, width)
+        return step_line(row.step, width)
     left, right = _LANDMARKS[row.kind](rail, row.stage)
-    return _spread(left, right, width)
+    return spread(left, right, width)
 
 
 def rail_lines(rail: Rail, width: int, least: Weight) -> list[Line]:
@@ -97,10 +97,11 @@ def _stage_line(stage: ExplainedStage, width: int, counts: Sequence[Piece]) -> L
     ]
 
 
-def _step_line(step: PathStep, width: int) -> Line:
+def step_line(step: PathStep, width: int) -> Line:
+    """Return the row of a part outside of OVN."""
     sign, part, (text, tone) = step_pieces(step)
     left: Line = [sign, (f"    {padded(part, TABLE_CELLS)}  ", "name"), (cut(text, width - LEAD_CELLS), tone)]
-    return _spread(left, (step.place, "dim"), width)
+    return spread(left, (step.place, "dim"), width)
 
 
 def _stage_sign(stage: ExplainedStage) -> Piece:
@@ -138,7 +139,7 @@ def _first_names(names: Sequence[str], cells: int) -> str:
     return cut(" ".join(names), cells)
 
 
-def _spread(left: Line, right: Piece, width: int) -> Line:
+def spread(left: Line, right: Piece, width: int) -> Line:
     """Return ``left`` at the left edge and ``right`` at the right edge, as much of it as fits."""
     room = width - cell_len(plain(left)) - 2
     note = cut(adapt_glyphs(one_line(right[0])), room, middle=True) if room >= MIN_SETS_CELLS else ""
@@ -173,7 +174,7 @@ def _receiver(rail: Rail, index: int) -> tuple[Line, Piece]:
     name = rail.ending.target or tr("receiver")
     if rail.verdict is Verdict.DROPPED:
         return _endpoint((glyphs().hollow, "dim"), name, address, "dim"), (tr("not reached"), "dim")
-    return _endpoint((glyphs().unknown, "warn"), name, address, ""), (tr("unknown"), "warn")
+    return _endpoint((glyphs().unknown, "warn"), name, address, ""), (tr("not checked"), "warn")
 
 
 def _reached_receiver(rail: Rail, stage: ExplainedStage, address: str) -> tuple[Line, Piece]:

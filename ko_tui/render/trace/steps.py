@@ -23,6 +23,7 @@ _PARTS: Mapping[PathPart, str] = {
     "openflow": N_("OpenFlow"),
     "wire": N_("network"),
     "socket": N_("socket"),
+    "hosts": N_("hosts"),
     "probe": N_("probe"),
 }
 

@@ -57,7 +57,9 @@ class OpenPortsScreen(TableScreen[Opening]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Opening]] = [
-            Column(N_("RESULT"), lambda row: opening_state(row)[0], lambda row: opening_state(row)[1], 9, 10),
+            Column(
+                N_("RESULT"), lambda row: opening_state(row)[0], lambda row: opening_state(row)[1], 13, 14
+            ),
             Column(N_("PORTS"), opening_ports, "", 18, 60),
             Column(N_("FROM") if self.request else N_("TO"), self._peers, "", 30, 400, is_answer=True),
         ]

@@ -5,17 +5,11 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.commands.follow.packets import (
-    CannotFollowError,
-    require_live_cluster,
-    require_sender_in_cluster,
-)
 from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_reply
 from ko_tui.i18n import tr
-from ko_tui.render.lines import Line, text_lines
+from ko_tui.render.lines import text_lines
 from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
-from ko_tui.screens.frame.confirmation import check_write_mode, confirm_change
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.recent import remember_trace
@@ -29,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class PacketCommands:
-    """Opens the reply, history, repairs, real packets or a comparison for the result of a screen."""
+    """Opens the reply, history, repairs or a comparison for the result of a screen."""
 
     def __init__(self, screen: VerdictScreen) -> None:
         self._screen = screen
@@ -91,35 +85,6 @@ class PacketCommands:
 
     async def action_edit(self) -> None:
         await self._screen.app.push_screen(make_screen("trace", self._screen.result.plan.request))
-
-    def action_follow(self) -> None:
-        self._follow(probe=False)
-
-    def action_probe(self) -> None:
-        """Send a few packets and follow them, after a confirmation."""
-        screen = self._screen
-        refusal = tr("A probe sends packets, but ko-tui is read-only.")
-        advice = tr("Start ko-tui with --allow-write, or press f to count the packets of the pod itself.")
-        if not check_write_mode(screen, refusal, advice):
-            return
-        try:
-            require_sender_in_cluster(screen.result)
-        except CannotFollowError as error:
-            self._notices.show_error(error)
-            return
-        source = screen.result.plan.client.key
-        effect: Line = [(tr("Sends a few packets as {source}.", source=source), "warn")]
-        confirm_change(screen, [effect], source, partial(self._follow, probe=True))
-
-    def _follow(self, *, probe: bool) -> None:
-        screen = self._screen
-        assert screen.session is not None
-        try:
-            require_live_cluster(screen.session)
-        except CannotFollowError as error:
-            self._notices.show_error(error)
-        else:
-            screen.app.push_screen(make_screen("follow", screen.result, probe=probe))
 
     def action_compare(self) -> None:
         open_command_prompt(self._screen, "compare ")

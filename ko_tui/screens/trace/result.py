@@ -13,23 +13,22 @@ from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.backend.paths.trace.service import with_endpoint
 from ko_tui.backend.paths.trace.whole import trace_request
+from ko_tui.backend.paths.trace.whole_path import WholePath
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
-from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.trace import export
 from ko_tui.render.trace.comparison import describe_retrace
-from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stages import stage_lines
-from ko_tui.render.trace.steps import step_card, step_title
+from ko_tui.render.trace.whole_path import path_line
 from ko_tui.render.trace.why_not import stage_why_not_lines
 from ko_tui.screens.flows.datapath_links import datapath_object
 from ko_tui.screens.frame.demo_guide import note_trace
-from ko_tui.screens.frame.jumps import open_traced_flows
+from ko_tui.screens.frame.jumps import open_logical_flow, open_traced_flows
 from ko_tui.screens.frame.links import flow_object
-from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.counters import PacketCounters
 from ko_tui.screens.trace.packet_commands import PacketCommands
+from ko_tui.screens.trace.real_packets import TOPIC, RealPackets
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.screens.trace.why_not import WhyNotScreen
 from ko_tui.widgets.commands import Command, logs_command, object_command
@@ -41,6 +40,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.model import ServiceEndpoint, TraceResult
+    from ko_tui.backend.paths.trace.ofproto_model import TableLookup
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.frame.links import ObjectLookup
 
@@ -51,6 +51,12 @@ class TraceScreen(VerdictScreen):
     """The result of one trace. ``is_reply`` marks the trace of a reply, whose own reply is not traced."""
 
     commands: ClassVar[tuple[Command, ...]] = (
+        Command(
+            "trace.probe",
+            Shortcut.PROBE,
+            N_("Try the connection from the source"),
+            colon=("probe",),
+        ),
         Command("trace.why-not", Shortcut.WHY, N_("Show why other flows did not match"), N_("why not")),
         Command(
             "trace.fix",
@@ -69,11 +75,10 @@ class TraceScreen(VerdictScreen):
             N_("follow"),
             colon=("follow",),
         ),
-        Command("trace.probe", None, N_("Send a few packets and count them at each point"), colon=("probe",)),
         Command(
             "trace.openflow",
             Shortcut.OPENFLOW,
-            N_("Trace the packet through the nodes' OpenFlow"),
+            N_("Unfold or fold the OpenFlow tables of the nodes"),
             N_("OpenFlow"),
             colon=("ofproto",),
         ),
@@ -115,11 +120,12 @@ class TraceScreen(VerdictScreen):
         self.is_reply = is_reply
         self.counters = PacketCounters(self, self._show_counts)
         self.add_commands(PacketCommands(self))
+        self.add_commands(RealPackets(self))
         self._pending_endpoint: ServiceEndpoint | None = None  # while its trace runs
 
     def body(self) -> Iterable[Widget]:
         yield Static(id="verdict", markup=False)
-        yield TraceView(make_rail(self.result.whole))
+        yield TraceView(WholePath(self.result))
 
     @property
     def trace_view(self) -> TraceView:
@@ -132,13 +138,16 @@ class TraceScreen(VerdictScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         keys = self.first_keys()
         registers = f"{keys.get('setter', '')} {keys.get('reader', '')}"
-        return ((keys.get("unfold", ""), tr("unfold")), (registers, tr("register")))
+        hints = [(keys.get("unfold", ""), tr("unfold")), (registers, tr("register"))]
+        can_probe = self.session and self.session.live and self.result.plan.can_be_probed
+        return [(keys.get("probe", ""), tr("probe")), *hints] if can_probe else hints
 
     def crumbs(self) -> Sequence[str]:
         line = self.result.plan.request.line()
         return (tr("{name}: {text}", name=tr("reply"), text=line) if self.is_reply else line,)
 
     def set_up(self) -> None:
+        self.stages.keys = self.first_keys()
         self.trace_view.show(self.stages.rail)
         self.show_verdict()
         note_trace(self, self.result.plan)
@@ -150,18 +159,21 @@ class TraceScreen(VerdictScreen):
         self.mark_loaded("", self.taken_at or None)
         self._find_objects()
         if self.is_reply:
-            self._show_completed(self.result)
+            self._explain_drop()
         else:
-            self.add_return_path(self._show_completed)
+            self.add_return_path(self._explain_drop)
 
-    def _show_completed(self, before: TraceResult) -> None:
-        """Add the rows outside of OVN. The stages stay, unless a kernel sends another packet than was traced."""
-        rail = make_rail(self.result.whole)
-        if self.result.flows.trace is not before.flows.trace:
-            self.trace_view.show(rail)
+    def show_result(self, result: TraceResult) -> None:
+        """Update the path too. The stages stay, unless a kernel sends another packet than was traced."""
+        has_same_stages = result.flows.trace is self.result.flows.trace
+        super().show_result(result)
+        if has_same_stages:
+            self.trace_view.extend(WholePath(result, self.stages.rail.shows_tables))
+        else:
+            self.trace_view.show(WholePath(result))
             self._find_objects()
-        elif self.result.flows.steps:
-            self.trace_view.extend(rail)
+
+    def _explain_drop(self) -> None:
         if str(self.result.flows.verdict) == "dropped":
             self.add_drop_reason()
 
@@ -189,12 +201,18 @@ class TraceScreen(VerdictScreen):
 
     def _replace_result(self, result: TraceResult) -> None:
         """Show another trace of the same request."""
-        for topic in ("way-back", "why-dropped", "objects", "datapath"):  # they belong to the old result
+        for topic in (
+            "way-back",
+            "why-dropped",
+            "objects",
+            "datapath",
+            TOPIC,
+        ):  # they belong to the old result
             self.cancel_task(topic)
         self.result = result
         self.caveats = ()
         self.counters.current = self.stages.counts = None
-        self.trace_view.show(make_rail(result.whole))
+        self.trace_view.show(WholePath(result))
         self.show_verdict()
         self.load()
 
@@ -203,12 +221,13 @@ class TraceScreen(VerdictScreen):
 
     def activate_line(self) -> None:
         """Show the selected stage in full."""
-        if step := self.stages.current_step:
-            self.show_text(step_title(step), lines=step_card(step, self.result.whole.next_steps))
+        if self.stages.current_step:
+            title, lines = self.trace_view.step_card()
+            self.show_text(title, lines=lines)
         elif (stage := self.stages.current) is not None:
-            rail = self.stages.rail
+            rail, number = self.stages.rail.locate(self.stages.current_number)
             trace = replace(rail.trace, stages=list(rail.stages), outcomes=rail.ending.outcomes)
-            self.show_text(stage.stage.name, lines=stage_lines(trace, self.stages.current_number))
+            self.show_text(stage.stage.name, lines=stage_lines(trace, number))
 
     def action_details(self) -> None:
         self.trace_view.toggle_details()
@@ -251,8 +270,9 @@ class TraceScreen(VerdictScreen):
         if self.stages.current is None or self.stages.current.assumed or self.stages.current_step:
             self.notices.show(tr("Select a stage that the packet is known to reach."))
             return
-        result = self.result
-        number = self.stages.current_number
+        rail, number = self.stages.rail.locate(self.stages.current_number)
+        result = self.result.failed_reply if rail is self.stages.rail.reply else self.result
+        assert result is not None
         deciding_object = self.current_object()
         stage = result.whole.stages[number].stage.name
 
@@ -276,18 +296,22 @@ class TraceScreen(VerdictScreen):
 
     def action_logical(self) -> None:
         stage = self.stages.current
-        if stage is None or not stage.stage.uuid or self.stages.current_step:
+        if (lookup := self.current_lookup) and lookup.logical:
+            open_logical_flow(self, lookup.rule.match, lookup.stage, lookup.uuid)
+        elif lookup:  # only the node has this flow
+            self.navigator.begin_visit("openflow", f"{self.current_node()} table={lookup.rule.table}")
+        elif stage is None or not stage.stage.uuid or self.stages.current_step:
             self.notices.warn(tr("No flow matched here."))
         else:
-            open_traced_flows(self, stage, self.stages.rail.stages)
+            open_traced_flows(self, stage, self.stages.rail.locate(self.stages.current_number)[0].stages)
 
     def current_object(self) -> ObjectLookup:
         stage = self.stages.current
-        if stage is None:
+        if stage is None or (self.current_lookup and self.current_lookup.stage_index < 0):
             return None
-        cause = self.result.explained.cause_object
-        rail = self.stages.rail
-        if cause is not None and self.stages.current_number in (rail.deciding_stage(), rail.path[-1]):
+        rail, number = self.stages.rail.locate(self.stages.current_number)
+        cause = rail.trace.cause_object
+        if cause is not None and number in (rail.deciding_stage(), rail.path[-1]):
             return cause
         attached = stage.objects[0] if stage.objects else None
         uuid = stage.stage.uuid
@@ -301,6 +325,8 @@ class TraceScreen(VerdictScreen):
         """Return the node of the selected stage; if that is unknown, that of the receiver or the sender."""
         plan = self.result.plan
         stage = self.stages.current
+        if table := self.stages.rail.table_at(self.stages.current_row):
+            return table[0].node
         if stage is not None and stage.node:
             return stage.node
         receives = stage is not None and stage.pipeline == "egress"
@@ -311,21 +337,36 @@ class TraceScreen(VerdictScreen):
         return (plan.source if plan.source.node == self.current_node() else plan.destination).lsp
 
     def action_openflow(self) -> None:
-        """Trace through OpenFlow. A snapshot cannot, so it shows the recorded flows of the selected stage."""
+        """Unfold or fold the tables. A snapshot has only the recorded flows of the selected stage."""
         selected = self.stages.current
         node = self.current_node()
         if self.session is not None and not self.session.live and selected and selected.stage.uuid and node:
             self.navigator.begin_visit("openflow", f"{node} cookie=0x{selected.stage.uuid}")
             return
-        stage = self.stages.current_number
-        self.with_datapath(lambda _: self.app.push_screen(make_screen("datapath", self.result, stage)))
+        if self.stages.rail.datapath:
+            self.trace_view.extend(WholePath(self.result))
+        else:
+            self.with_datapath(lambda _: self._unfold_tables())
+
+    def _unfold_tables(self) -> None:
+        path = WholePath(self.result, shows_tables=True)
+        self.trace_view.extend(path, path.table_row(self.stages.current_number))
+
+    @property
+    def current_lookup(self) -> TableLookup | None:
+        """The OpenFlow table under the cursor."""
+        table = self.stages.rail.table_at(self.stages.current_row)
+        return table[1] if table else None
+
+    def raw_text(self) -> tuple[str, str]:
+        datapath = self.stages.rail.datapath
+        return (datapath.text, "openflow") if datapath else super().raw_text()
 
     def action_counts(self) -> None:
         self.with_datapath(self.counters.count)
 
     def _show_counts(self) -> None:
-        counts = self.counters.current
-        self.stages.counts = counts.stages if counts is not None else None
+        self.stages.counts = self.counters.current
         self.stages.refresh()
 
     def action_no_counts(self) -> None:
@@ -334,5 +375,6 @@ class TraceScreen(VerdictScreen):
 
     def copy_text(self) -> str:
         """Return the verdict and the folded rail."""
-        rows = rail_lines(self.stages.rail, COPY_WIDTH, Weight.MINOR)
+        path = self.stages.rail
+        rows = (path_line(path, row, COPY_WIDTH, {}) for row in path.rows(Weight.MINOR))
         return "\n".join([*export.summary_lines(self.result), *(plain(row).rstrip() for row in rows)]) + "\n"

@@ -47,6 +47,22 @@ class VerdictScreen(BaseScreen):
         super().__init__()
         self.result = result
         self.previous_result: TraceResult | None = None  # before the trace was repeated
+        self._completed = result  # the whole connection, without real packets
+        self._waiting: Callable[[TraceResult], None] | None = None
+
+    def show_result(self, result: TraceResult) -> None:
+        """Show the same trace with more in it."""
+        if result.outcome is not self.result.outcome:
+            remember_trace(self, result.plan.request, result.outcome)
+        self.result = result
+        self.show_verdict()
+
+    def when_complete(self, then: Callable[[TraceResult], None]) -> None:
+        """Call ``then`` with the trace of the whole connection, as soon as that is read."""
+        if "way-back" in self.tasks:
+            self._waiting = then
+        else:
+            then(self._completed)
 
     def show_verdict(self) -> None:
         """Draw the verdict for the size of the terminal."""
@@ -59,17 +75,18 @@ class VerdictScreen(BaseScreen):
         if self.is_mounted:
             self.show_verdict()
 
-    def add_return_path(self, then: Callable[[TraceResult], object]) -> None:
-        """Complete the connection in the background. ``then`` gets the result from before."""
-        result = self.result
+    def add_return_path(self, then: Callable[[], object]) -> None:
+        """Complete the connection in the background."""
+        result = self._completed = self.result
+        self._waiting = None
 
         def add(checked: TraceResult) -> None:
             datapath = self.result.datapath  # it may have arrived meanwhile
-            self.result = with_openflow(checked, datapath) if datapath and not checked.datapath else checked
-            if checked.outcome is not result.outcome:
-                remember_trace(self, result.plan.request, checked.outcome)
-            self.show_verdict()
-            then(result)
+            self._completed = checked
+            self.show_result(with_openflow(checked, datapath) if datapath else checked)
+            then()
+            if self._waiting:
+                self._waiting(checked)
 
         def check(session: Cluster, cancel: Cancel) -> TraceResult:
             frontend = TaskFrontend(self, cancel)
@@ -97,8 +114,7 @@ class VerdictScreen(BaseScreen):
             return
 
         def add(datapath: DatapathTrace) -> None:
-            self.result = with_openflow(self.result, datapath)
-            self.show_verdict()
+            self.show_result(with_openflow(self.result, datapath))
             then(datapath)
 
         self.run_task(

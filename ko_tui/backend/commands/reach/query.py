@@ -35,6 +35,7 @@ from ko_tui.backend.paths.reach.peer_names import workload_key
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison, policy_findings
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.result import Reach, ReachState
+from ko_tui.backend.paths.reach.virtual_ips import unchecked_virtual_ips
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
@@ -169,6 +170,10 @@ class ReachQuery(Query[ReachResult], frozen=True):
             ports = open_to(cluster, subject, is_source, (self.request or self._request()).family)
         else:
             ports = open_from(cluster, subject)
+        findings = [
+            *findings,
+            *unchecked_virtual_ips(cluster, subject.lsp if ports.direction == "ingress" else ""),
+        ]
         for finding in findings:
             frontend.note(finding.title)
         if subject.attached:

@@ -70,8 +70,9 @@ class TargetCheck(Struct, frozen=True):
     failures: Sequence[FailedPodConnection] = ()
     unknown_pods: Sequence[str] = ()
     why_unknown: str = ""  # for the first of them
+    is_unread: bool = False  # a result is unknown for a reason inside the cluster
 
-    not_in_json: ClassVar = ("failures", "unknown_pods", "why_unknown")
+    not_in_json: ClassVar = ("failures", "unknown_pods", "why_unknown", "is_unread")
     also_in_json: ClassVar = ("reached", "failed", "partly", "blocked_by_policy")
 
     @property

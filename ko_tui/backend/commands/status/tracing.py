@@ -36,6 +36,7 @@ from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.node_limit import MAX_NODES
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, UNCONFIRMED
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.tracer import TargetPort
@@ -232,7 +233,8 @@ class _Targets:
             if reached is None
         }
         why = unknown[min(unknown)] if unknown else ""
-        return TargetCheck(target, len(results), len(unknown), failures, sorted(unknown), why)
+        is_unread = any(result.key in (PATH_UNREAD, UNCONFIRMED, "not_traced") for result in results)
+        return TargetCheck(target, len(results), len(unknown), failures, sorted(unknown), why, is_unread)
 
     def _verdict(self, target: Target, destination: Endpoint, result: Reach) -> bool | None:
         """Return whether OVN does its part for a connection; None if something that it does not show decides."""
@@ -350,4 +352,6 @@ def _combined(target: Target, checks: Iterable[TargetCheck]) -> TargetCheck:
     unknown = sum(check.unknown for check in parts)
     unknown_pods = [pod for check in parts for pod in check.unknown_pods]
     why = next((check.why_unknown for check in parts if check.unknown_pods), "")
-    return TargetCheck(target, traced, unknown, failures, unknown_pods, why)
+    return TargetCheck(
+        target, traced, unknown, failures, unknown_pods, why, any(check.is_unread for check in parts)
+    )

@@ -25,11 +25,15 @@ def with_counts(result: TraceResult, paths: Sequence[PathCapture]) -> TraceResul
 
 def with_captures(result: TraceResult, paths: Sequence[PathCapture]) -> TraceResult:
     """Return a trace with the counts of finished captures, and with their verdict where they show more."""
-    result = with_counts(result, paths)
+    result = with_counts(
+        replace(result, packet_diagnosis=result.packet_diagnosis.without_notes({"follow"})), paths
+    )
     followed = follow_result(paths)
     if loss := observed_loss(paths, has_failed=followed.ok is False):
         return result if result.works is False else result.decided_by(loss)
-    if followed.outcome is Outcome.DELIVERED and result.whole.verdict is not Verdict.PARTLY:
+    if (
+        followed.outcome is Outcome.DELIVERED and result.works is not False
+    ):  # older connections may outlast a fault
         result = result.decided_by(
             verdict_finding("delivered", Verdict.DELIVERED, tr("Packets and replies arrive."))
         )

@@ -28,13 +28,14 @@ from ko_tui.backend.commands.trace.workloads import with_chosen_pods
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, NextStep
+from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, UNCONFIRMED, NextStep
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.backend.paths.trace.sender_port import (
+    LostAtGatewayError,
     NoCommonFamilyError,
     NoLocalEndpointError,
     NoSenderPortError,
@@ -62,7 +63,9 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         if error.reason and query.json:
             frontend.report(error)
         elif (
-            not isinstance(error, (WrongGatewayError, NoLocalEndpointError, NoCommonFamilyError))
+            not isinstance(
+                error, (WrongGatewayError, LostAtGatewayError, NoLocalEndpointError, NoCommonFamilyError)
+            )
             or query.plan
             or query.raw
         ):
@@ -197,7 +200,7 @@ def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel, frontend:
 def with_openflow(result: TraceResult, datapath: DatapathTrace) -> TraceResult:
     """Return a trace with that of the nodes' OpenFlow. Where they differ, the nodes decide the verdict."""
     diagnosis = result.packet_diagnosis
-    if datapath.findings and not diagnosis.find({NODE_DIFFERS}):
+    if datapath.findings and not (result.attempt or diagnosis.find({NODE_DIFFERS, UNCONFIRMED})):
         last = datapath.passes[-1]
         verdict = Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN
         diagnosis = diagnosis.preceded_by(

@@ -288,14 +288,15 @@ def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]
             continue
         if check.unknown:
             usual = tr("It depends on the physical network or on a proxy outside OVN.")
-            yield _unverified(check.target, check.why_unknown or usual)
+            step = _unverified(check.target, check.why_unknown or usual)
+            yield replace(step, severity=Severity.UNKNOWN) if check.is_unread else step
         else:
             evidence = tr("to {name}", name=tr(TARGET_PHRASES[check.target]))
             yield passed_step("pod.traced", tr("Path through OVN"), evidence, target=check.target)
 
 
 def _unverified(target: Target, why: str) -> Finding:
-    title = tr("The path to {name} is not verified", name=tr(TARGET_PHRASES[target]))
+    title = tr("The path to {name} was not checked", name=tr(TARGET_PHRASES[target]))
     advice = tr("Test it from inside the pod.")
     return Finding(Severity.INFO, "pod.unverified", title, why, next_step=advice, facts={"target": target})
 
@@ -305,7 +306,7 @@ def _unverified_title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     names = [tr(TARGET_NAMES[check.facts["target"]]) for check in checks if check.key == "pod.unverified"]
     if not names:
         return ""
-    return tr("{pod} is set up. Paths not verified: {names}.", pod=nic.key, names=join(", ", names))
+    return tr("{pod} is set up. Paths not checked: {names}.", pod=nic.key, names=join(", ", names))
 
 
 def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:

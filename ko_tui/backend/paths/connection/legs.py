@@ -41,6 +41,7 @@ class Legs:
         self._known = [predicted.plan.destination, predicted.plan.client]
         self.passed: list[TraceResult] = []  # also those of ARP
         self.last_request: TraceResult | None = None
+        self.lost_reply: TraceResult | None = None
 
     def trace(self, host: Host, nic: Endpoint, routed: Routed) -> TraceResult:
         """Return the trace of a packet that OVN passes on. Raises PathEnds and KoError."""
@@ -73,6 +74,7 @@ class Legs:
             self.passed.append(leg)
             return leg
         if routed.packet.is_reply:
+            self.lost_reply = leg
             advice = next(iter(leg.whole.next_steps), "")
             finding = verdict_finding(LOST_REPLY, finding.verdict, leg.whole.cause or finding.title, advice)
         raise PathEnds(finding=replace(finding, cause=leg.diagnosis.cause_object or finding.cause))

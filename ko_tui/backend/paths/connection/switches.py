@@ -194,6 +194,8 @@ def _difference(leg: TraceResult, trace: DatapathTrace, ends: str) -> Finding:
     title = tr("Node {node} does not follow the logical flows: {ends}.", node=last.node, ends=ends)
     verdict = Verdict.UNKNOWN if last.end == "tunnel" else Verdict.DROPPED
     detail = "".join(trace.notes[:1]) if last.end == "tunnel" else describe_culprit(last.lookups)
+    if last.end == "dropped" and any(map(is_foreign, last.lookups[-1:])):
+        title = tr("Dropped on {node} by an OpenFlow flow that OVN did not create.", node=last.node)
     known = leg.packet_diagnosis.of_packet
     if not detail and is_of_problem(known) and known.object == last.node:
         title = join(" ", (known.title, title))

@@ -217,7 +217,7 @@ def _with_steps(result: TraceResult, walk: Walk) -> TraceResult:
     flows = replace(result.flows, steps_before=steps[:count], steps_after=steps[count:])
     if (client := result.plan.client).key != result.plan.source.key:
         flows = replace(flows, client=client.display_key)
-    return replace(result, flows=flows, packet_diagnosis=diagnosis)
+    return replace(result, flows=flows, packet_diagnosis=diagnosis, reply_leg=walk.legs.lost_reply)
 
 
 def _with_loss(result: TraceResult, walk: Walk) -> TraceResult:
@@ -225,7 +225,8 @@ def _with_loss(result: TraceResult, walk: Walk) -> TraceResult:
     diagnosis = result.packet_diagnosis.without_notes(ENDPOINT_NOTES)
     if finding is None or finding == diagnosis.deciding:
         return result
-    facts = {**finding.facts, "is_before_ovn": walk.legs.last_request is None and finding.key != PATH_UNREAD}
+    is_route_known = finding.key != PATH_UNREAD or any(step.part == "wire" for step in walk.record.steps)
+    facts = {**finding.facts, "is_before_ovn": walk.legs.last_request is None and is_route_known}
     step = with_cluster_options(NextStep(finding.key, finding.next_step), result.model)
     earlier = (
         other

@@ -131,6 +131,8 @@ class Walk:
         if len(ports) != 1:
             raise PathEnds.unread("route", "OVN", tr("it is flooded to {count} ports", count=len(ports)))
         if leg.traced.goes_to_physical_network:
+            if routed.packet.is_reply and self._is_in_cluster(routed.packet):
+                self.legs.lost_reply = leg
             return self._outside(delivered_packet(leg), ports[0], leg.traced.last_packet.get("eth.dst", ""))
         destination = leg.plan.destination
         is_known = destination.lsp == ports[0] and destination.kind != "node"

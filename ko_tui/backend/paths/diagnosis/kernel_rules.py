@@ -83,7 +83,9 @@ def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     title = tr(
         "Bypasses OVN: nodes have no OVN route to {address} and use their own network.", address=address
     )
-    return verdict_finding("node_sends", Verdict.LEFT, title, _route_advice(source.key, address))
+    return verdict_finding(
+        "node_sends", Verdict.LEFT, title, _route_advice(source.display_key, address), is_before_ovn=True
+    )
 
 
 def _routes_by_ovn0(node: str, address: str, model: Model) -> bool | None:

@@ -37,7 +37,7 @@ from ko_tui.backend.network.services.backends import Backend, backends_in, proxy
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.diagnosis.gateway_rules import missing_address_advice, missing_rule_advice
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.sender_port import NoLocalEndpointError, no_common_family
+from ko_tui.backend.paths.trace.sender_port import LostAtGatewayError, NoLocalEndpointError, no_common_family
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.addresses import in_family, in_networks, split_list
 from ko_tui.ovn.linux.netfilter import translating_rule
@@ -261,7 +261,7 @@ class _EntranceSearch:
         rule = translating_rule(read_nat_rules(self.cluster, pod), "PREROUTING", flow)
         values = {"gateway": pod.key, "address": address}
         if missing_address(self.cluster, pod, address):
-            raise NotTraceableError(
+            raise LostAtGatewayError(
                 tr(
                     "NAT gateway {gateway} lacks the address {address}, so no packet for it arrives.",
                     **values,
@@ -269,7 +269,7 @@ class _EntranceSearch:
                 missing_address_advice(pod.key),
             )
         if rule is None:
-            raise NotTraceableError(
+            raise LostAtGatewayError(
                 tr("NAT gateway {gateway} has no DNAT rule for {address} and this port.", **values),
                 missing_rule_advice(find_dnat_object(self.cluster, flow)),
             )

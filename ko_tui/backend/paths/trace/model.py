@@ -36,7 +36,7 @@ from ko_tui.backend.paths.trace.real_packets import Attempt, PointCounts
 from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, join, tr
-from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.explain.model import ExplainedTrace, PathStep
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.packet import BROADCAST, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.conntrack import Tracker
@@ -167,6 +167,9 @@ class TraceResult(Struct, frozen=True, dict=True):
     continued: Continuation | None = None
     choices: tuple[ServiceEndpoint, ...] = ()  # of a Service with several endpoints
     is_end_to_end: bool = False  # the connection was tried or read from socket to socket, and works
+    reply_leg: TraceResult | None = (
+        None  # a reply with the addresses that the kernels give it, if OVN loses it
+    )
     attempt: Attempt | None = None
     counts: Sequence[PointCounts] = ()  # of real packets, in the order of the request
 
@@ -229,7 +232,12 @@ class TraceResult(Struct, frozen=True, dict=True):
             and Continuation(finding.title, self.continued.result.decided_by(finding)),
             return_path=None,
             choices=choices,
-            flows=replace(self.flows, endpoints=self.flows.endpoints if agrees else {}),
+            flows=replace(
+                self.flows,
+                endpoints=self.flows.endpoints if agrees else {},
+                steps_before=_tested_steps(self.flows.steps_before, finding.verdict),
+                steps_after=_tested_steps(self.flows.steps_after, finding.verdict),
+            ),
             is_end_to_end=is_delivered,
         )
 
@@ -305,6 +313,12 @@ class TraceResult(Struct, frozen=True, dict=True):
         return self.return_path.loss if self.return_path and self.whole.arrives else None
 
     @property
+    def failed_reply(self) -> TraceResult | None:
+        """The trace of a reply that OVN loses."""
+        reply = self.return_path.result if self.return_path and self.lost_reply else self.reply_leg
+        return reply if reply and reply.traced.is_reply and self.works is False else None
+
+    @property
     def outcome(self) -> Outcome:
         """What happens to the connection."""
         last = (self.return_path.result if self.return_path and self.lost_reply else self).parts[-1]
@@ -347,6 +361,14 @@ class TraceResult(Struct, frozen=True, dict=True):
             nodes=(*first_nodes, *second.nodes[1:]),
             version=first.version,
         )
+
+
+def _tested_steps(steps: Sequence[PathStep], verdict: Verdict | None) -> list[PathStep]:
+    """Return the steps that still hold once real packets have given a verdict."""
+    if verdict is Verdict.UNKNOWN:
+        return list(steps)
+    kept = (step for step in steps if step.kind != "untested")
+    return [replace(step, kind="doubt") if step.kind == "drop" else step for step in kept]
 
 
 class Continuation(Struct, frozen=True):

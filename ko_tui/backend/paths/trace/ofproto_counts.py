@@ -18,7 +18,6 @@ from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.util.clock import now
 
 _DUMP_SECONDS = 90
-MAX_RATES = 8
 
 
 class FlowCount(Struct, frozen=True):
@@ -26,7 +25,6 @@ class FlowCount(Struct, frozen=True):
 
     packets: int
     grown: int | None = None  # since the previous reading; None at the first one
-    rates: tuple[float, ...] = ()  # packets per second between the latest readings, oldest first
 
 
 class LiveCounts(Struct, frozen=True):
@@ -67,7 +65,7 @@ def live_counts(
     stages = {}
     steps = {}
     for key, step, packets in _counted_lookups(trace, runs):
-        steps[key] = _flow_count(packets, earlier.get(key), seconds)
+        steps[key] = _flow_count(packets, earlier.get(key))
         if step.stage_index >= 0:
             stages[step.stage_index] = steps[key]
     return LiveCounts(taken_at, stages, steps, trace.nodes, tuple(runs.values()), seconds)
@@ -103,8 +101,8 @@ def _counted_lookups(
                 yield (pass_index, step_index), step, packets
 
 
-def _flow_count(packets: int, previous: FlowCount | None, seconds: float | None) -> FlowCount:
+def _flow_count(packets: int, previous: FlowCount | None) -> FlowCount:
     if previous is None:
         return FlowCount(packets)
     grown = max(0, packets - previous.packets)  # a flow that was replaced counts from 0 again
-    return FlowCount(packets, grown, (*previous.rates, grown / (seconds or 1.0))[-MAX_RATES:])
+    return FlowCount(packets, grown)

@@ -294,6 +294,10 @@ class _Planner:
             raise no_common_family(destination)
         if len(shared) == 2:
             self._because(N_("IP family"), "IPv4", tr("Both have IPv4 and IPv6; IPv4 is the default."))
+            if self.request.hostname:
+                self.warnings.append(
+                    tr("This is IPv4. A client may prefer the IPv6 address of the name: add family=6.")
+                )
         return shared[0]
 
     def _destination_address(self, family: int) -> str:

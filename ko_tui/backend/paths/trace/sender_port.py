@@ -31,6 +31,14 @@ class NoLocalEndpointError(NotTraceableError):
     exit_code = 1
 
 
+class LostAtGatewayError(NotTraceableError):
+    """A NAT gateway has no address or no rule for a packet from outside."""
+
+    title = N_("Lost at the gateway")
+    reason = "gateway_no_rule"
+    exit_code = 1
+
+
 class NoCommonFamilyError(NotTraceableError):
     """One end has only IPv4 and the other only IPv6, so no packet is sent."""
 

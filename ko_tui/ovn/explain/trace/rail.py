@@ -21,9 +21,27 @@ _ROUTINE = ("no_rule", "tracked.")  # effects that every switch on the path has
 class RailRow(Struct, frozen=True):
     """A row of the rail. ``stage`` is the index of its stage, or of the stage next to it."""
 
-    kind: Literal["sender", "datapath", "pipeline", "tunnel", "stage", "copies", "step", "receiver"]
+    kind: Literal[
+        "sender",
+        "datapath",
+        "pipeline",
+        "tunnel",
+        "stage",
+        "copies",
+        "step",
+        "receiver",
+        "summary",
+        "checks",
+        "table",
+        "point",
+        "reply",
+    ]
     stage: int
     step: PathStep | None = None
+    table: tuple[int, int] | None = (
+        None  # the indexes of an OpenFlow pass and of its lookup, or -1 for its heading
+    )
+    point: int = 0  # the index of a point where real packets are counted
 
 
 class Rail(Struct, frozen=True):
@@ -69,8 +87,12 @@ class Rail(Struct, frozen=True):
 
     def deciding_step(self) -> PathStep | None:
         """Return the part outside of OVN that loses the packet or may lose it, unless a stage stops it."""
-        losses = (step for step in self.trace.steps if step.kind in ("drop", "doubt"))
-        return next(losses, None) if self._stopping_stage() is None else None
+        losses = (step for step in self.trace.steps if step.kind in ("drop", "doubt", "unread"))
+        return (
+            min(losses, key=lambda step: step.kind != "drop", default=None)
+            if self._stopping_stage() is None
+            else None
+        )
 
     def register_setters(self) -> list[int]:
         """Return the bookkeeping stages of the path that give a register a value, other than the tier of ACLs."""
@@ -97,9 +119,11 @@ class Rail(Struct, frozen=True):
         for index in self.path:
             if self.crosses_tunnel(index) and self._ends_in_heading(rows):
                 rows.pop()  # the row of the tunnel names the same datapath
-            if self.crosses_tunnel(index) or (least < Weight.CRUCIAL and self._enters_datapath(index)):
+            if self.crosses_tunnel(index) or self._enters_datapath(index):
                 rows.append(RailRow("datapath", index))
-            if index in revealed or self._weight(index) >= least:
+            weight = self._weight(index)
+            is_acl_result = weight >= Weight.MAJOR and self.stages[index].effect.key == "no_rule"
+            if index in revealed or weight >= least or is_acl_result:
                 rows.append(RailRow("stage", index))
         if len(self.path) < len(self.stages):
             rows.append(RailRow("copies", self.path[-1]))

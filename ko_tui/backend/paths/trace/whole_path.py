@@ -1,0 +1,187 @@
+"""The rows of a whole connection: the request, a lost reply, the OpenFlow tables, and the points with packets."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.ovn.explain.model import ExplainedStage, PathStep, Weight
+from ko_tui.ovn.explain.trace.effect import sets_next_hop
+from ko_tui.ovn.explain.trace.rail import Rail, RailRow, make_rail
+from ko_tui.ovn.output.trace_model import MISROUTED
+from ko_tui.ovn.verdict import Verdict
+
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
+    from ko_tui.backend.paths.trace.real_packets import PointCounts
+
+
+class WholePath(Struct, frozen=True, dict=True):
+    """The path of a trace. The stages of a lost reply are numbered after those of the request."""
+
+    result: TraceResult
+    shows_tables: bool = False
+
+    @cached_property
+    def request(self) -> Rail:
+        whole = self.result.whole
+        return make_rail(replace(whole, rule_verdict=None) if self.result.failed_reply else whole)
+
+    @cached_property
+    def reply(self) -> Rail | None:
+        """The rail of the reply, if the flows lose it."""
+        reply = self.result.failed_reply
+        return _lost_reply(reply, self.result) if reply and reply.flows.stages else None
+
+    @cached_property
+    def stages(self) -> Sequence[ExplainedStage]:
+        return [*self.request.stages, *(self.reply.stages if self.reply else ())]
+
+    @property
+    def datapath(self) -> DatapathTrace | None:
+        """The OpenFlow trace, if its tables are shown."""
+        return self.result.datapath if self.shows_tables else None
+
+    def locate(self, stage: int) -> tuple[Rail, int]:
+        """Return the rail that has a stage, and its index there."""
+        count = len(self.request.stages)
+        return (self.reply, stage - count) if self.reply and stage >= count else (self.request, stage)
+
+    def table_at(self, row: RailRow) -> tuple[NodePass, TableLookup | None] | None:
+        """Return the pass of a row of OpenFlow, and its lookup unless it is the heading."""
+        if row.table is None or self.datapath is None:
+            return None
+        number, index = row.table
+        node_pass = self.datapath.passes[number]
+        return node_pass, node_pass.lookups[index] if index >= 0 else None
+
+    def counts_at(self, row: RailRow) -> PointCounts | None:
+        """Return the real packets at a row that is a point of the path."""
+        counts = self.result.counts
+        if not counts or row.stage >= len(self.request.stages):
+            return None
+        if row.kind == "receiver":
+            return counts[-1] if len(counts) > 1 else None
+        return counts[row.point] if row.kind in ("sender", "point") else None
+
+    def deciding_stage(self) -> int:
+        """Return the stage to look at first."""
+        if self.reply is None:
+            return self.request.deciding_stage()
+        drops = (index for index in self.reply.path if self.reply.stages[index].effect.kind == "drop")
+        return len(self.request.stages) + next(drops, self.reply.deciding_stage())
+
+    def deciding_row(self) -> RailRow:
+        """Return the row to look at first."""
+        step = None if self.reply or self.result.works else self.request.deciding_step()
+        return RailRow("step" if step else "stage", self.deciding_stage(), step)
+
+    def table_row(self, stage: int) -> RailRow:
+        """Return the table where OpenFlow differs from the logical flows, or else that of a stage, or the first."""
+        assert self.datapath is not None
+        findings = self.datapath.findings
+        wanted = findings[0].facts["stage"] if findings else stage
+        rows = list(self._table_rows(self.datapath, is_unfolded=False))
+        for row in rows:
+            _, lookup = self.table_at(row) or (None, None)
+            if lookup and (lookup.fit == "parts" or lookup.stage_index == wanted >= 0):
+                return row
+        return rows[-1] if findings else rows[0]
+
+    def rows(
+        self, least: Weight, revealed: Collection[int] = (), *, is_unfolded: bool = False
+    ) -> list[RailRow]:
+        """Return the rows for the stages of at least this weight, and for the ``revealed`` ones."""
+        rows = self.request.rows(least, revealed)
+        if rows and not is_unfolded and (self.reply or self.is_lost_before_stages):
+            rows = _with_summary(rows)
+        if least >= Weight.MAJOR:
+            rows = _with_merged_checks(rows)
+        if rows and self.datapath:
+            rows = self._with_tables(rows, self.datapath, is_unfolded)
+        return [*self._with_points(rows), *self._reply_rows(least, revealed)]
+
+    def _reply_rows(self, least: Weight, revealed: Collection[int]) -> Iterator[RailRow]:
+        """Yield the rows of a lost reply. With the least room, its only stages are the ``revealed`` ones."""
+        if self.reply is None:
+            return
+        offset = len(self.request.stages)
+        yield RailRow("reply", offset)
+        for row in self.reply.rows(least, {index - offset for index in revealed})[1:]:
+            if least < Weight.CRUCIAL or row.kind != "stage" or row.stage + offset in revealed:
+                yield replace(row, stage=row.stage + offset)
+
+    @property
+    def is_lost_before_stages(self) -> bool:
+        deciding = self.result.diagnosis.of_packet
+        is_dropped = any(
+            step.kind == "drop" and step.part != "dns" for step in self.result.flows.steps_before
+        )
+        return is_dropped and deciding.verdict is Verdict.DROPPED
+
+    def _with_tables(
+        self, rows: Sequence[RailRow], datapath: DatapathTrace, is_unfolded: bool
+    ) -> list[RailRow]:
+        ends = (index + 1 for index, row in enumerate(rows) if row.step and row.step.part == "openflow")
+        end = next(ends, len(rows) - 1)
+        return [*rows[:end], *self._table_rows(datapath, is_unfolded=is_unfolded), *rows[end:]]
+
+    def _table_rows(self, datapath: DatapathTrace, *, is_unfolded: bool) -> Iterator[RailRow]:
+        """Yield a heading for each pass, and its lookups. Those without effect are left out unless ``is_unfolded``."""
+        for number, node_pass in enumerate(datapath.passes):
+            step = PathStep("openflow", f"node/{node_pass.node}", node_pass.end_text)
+            yield RailRow("table", 0, step, table=(number, -1))
+            for index, lookup in enumerate(node_pass.lookups):
+                if is_unfolded or lookup.fit != "quiet":
+                    stage = min(max(lookup.stage_index, 0), len(self.request.stages) - 1)
+                    yield RailRow("table", stage, step, table=(number, index))
+
+    def _with_points(self, rows: Sequence[RailRow]) -> Iterator[RailRow]:
+        """Add the points between both ends: those of a tunnel where it is crossed, and the rest before the receiver."""
+        counts = self.result.counts
+        pending = list(range(1, len(counts) - 1))
+        for row in rows:
+            is_crossing = row.kind in ("tunnel", "datapath") and self.request.crosses_tunnel(row.stage)
+            while pending and (
+                row.kind == "receiver" or (is_crossing and "tunnel" in counts[pending[0]].kind)
+            ):
+                yield RailRow("point", row.stage, point=pending.pop(0))
+            yield row
+
+
+def _lost_reply(reply: TraceResult, request: TraceResult) -> Rail:
+    """Return the rail of a lost reply. If it is misrouted, the stage that chose its last next hop is the drop."""
+    rail = make_rail(
+        replace(
+            reply.whole, rule_verdict=Verdict.DROPPED, target=request.plan.client.display_key, resumed=None
+        )
+    )
+    routes = [index for index in rail.path if sets_next_hop(rail.stages[index])]
+    is_misrouted = reply.flows.verdict is not Verdict.DROPPED or reply.traced.reason == MISROUTED
+    if not (routes and is_misrouted) or request.plan.source.lsp in reply.traced.outputs:
+        return rail
+    stages = list(rail.stages)
+    stage = stages[routes[-1]]
+    stages[routes[-1]] = replace(stage, effect=replace(stage.effect, kind="drop", weight=Weight.MAJOR))
+    return replace(rail, stages=stages)
+
+
+def _with_summary(rows: Sequence[RailRow]) -> list[RailRow]:
+    """Replace all rows in OVN with one."""
+    inside = [index for index, row in enumerate(rows) if row.kind not in ("sender", "step", "receiver")]
+    return [*rows[: inside[0]], RailRow("summary", 0), *rows[inside[-1] + 1 :]]
+
+
+def _with_merged_checks(rows: Sequence[RailRow]) -> list[RailRow]:
+    """Replace the checks of the hosts that pass with one row, in the place of the last."""
+    passed = [row for row in rows if row.step and row.step.is_routine]
+    if len(passed) < 2:
+        return list(rows)
+    return [
+        replace(row, kind="checks") if row is passed[-1] else row for row in rows if row not in passed[:-1]
+    ]

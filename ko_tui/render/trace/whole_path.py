@@ -1,0 +1,158 @@
+"""The rows of a whole connection as lines, with the column of real packets, and the cards of those outside of OVN."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+from rich.cells import cell_len
+
+from ko_tui.i18n import N_, tr
+from ko_tui.render import openflow
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.highlight import highlight
+from ko_tui.render.lines import Line, Piece, cut, plain
+from ko_tui.render.trace.rail import row_line, spread, step_line
+from ko_tui.render.trace.steps import step_card, step_lines, step_pieces, step_title
+from ko_tui.render.trace.verdict import replace_options_with_keys
+from ko_tui.util.escaping import one_line
+
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.trace.ofproto_counts import FlowCount, LiveCounts
+    from ko_tui.backend.paths.trace.ofproto_model import NodePass, TableLookup
+    from ko_tui.backend.paths.trace.real_packets import PointCounts
+    from ko_tui.backend.paths.trace.whole_path import WholePath
+    from ko_tui.ovn.explain.model import PathStep
+    from ko_tui.ovn.explain.trace.rail import RailRow
+
+PACKET_CELLS = 10
+_POINTS = {"tunnel": N_("tunnel"), "outside": N_("physical network")}
+
+
+def path_line(
+    path: WholePath, row: RailRow, width: int, keys: Mapping[str, str], counters: LiveCounts | None = None
+) -> Line:
+    """Return a row in ``width`` cells. ``keys`` are those of the screen's shortcuts, by their ids."""
+    if row.step:
+        row = replace(row, step=replace(row.step, text=replace_options_with_keys(row.step.text, keys)))
+    room = width - PACKET_CELLS if path.result.counts else width
+    line = _row_line(path, row, room, counters)
+    if counts := path.counts_at(row):
+        return [*line, (" " * (room - cell_len(plain(line))), ""), *_packet_pieces(counts)]
+    return line
+
+
+def point_lines(counts: Sequence[PointCounts]) -> Iterator[Line]:
+    """Yield a heading, and a line with the requests and the replies at each point."""
+    yield [(tr("Requests and replies"), "head")]
+    for point in counts:
+        yield [
+            *_packet_pieces(point),
+            (f"  {_point_name(point)}", "name"),
+            (f"  {one_line(point.node)}", "dim"),
+        ]
+
+
+def row_card(
+    path: WholePath, row: RailRow, keys: Mapping[str, str], counters: LiveCounts | None
+) -> tuple[str, list[Line]]:
+    """Return the title and the text for a row that has a step."""
+    assert row.step is not None
+    if path.datapath and row.table and (table := path.table_at(row)):
+        node_pass, lookup = table
+        if lookup is None:
+            return step_title(row.step), [
+                *openflow.summary_lines(path.datapath),
+                *openflow.pass_lines(node_pass),
+            ]
+        count = counters.steps.get(row.table) if counters else None
+        return step_title(row.step), openflow.step_lines(path.datapath, node_pass, lookup, count)
+    if row.kind == "checks":
+        return tr("Checks that pass"), list(step_lines(_passed(path)))
+    advice = [replace_options_with_keys(text, keys) for text in path.result.whole.next_steps]
+    step = replace(row.step, text=replace_options_with_keys(row.step.text, keys))
+    return step_title(step), step_card(step, advice)
+
+
+def _row_line(path: WholePath, row: RailRow, width: int, counters: LiveCounts | None) -> Line:
+    signs = glyphs()
+    if row.table and (table := path.table_at(row)):
+        return _table_line(*table, width, _counter_pieces(counters.steps.get(row.table)) if counters else ())
+    if row.kind == "checks" and row.step:
+        parts = ", ".join(dict.fromkeys(step_pieces(step)[1] for step in _passed(path)))
+        return step_line(
+            replace(row.step, part="hosts", place="", text=tr("OK: {parts}", parts=parts)), width
+        )
+    if row.kind == "summary":
+        return _summary_line(path, width)
+    if row.kind == "reply":
+        return [(f"{signs.left} {tr('reply')}", "head")]
+    if row.kind == "point":
+        point = path.result.counts[row.point]
+        node = tr("on {node}", node=point.node)
+        return spread([(f"{signs.dashed} {_point_name(point)}", "accent")], (node, "dim"), width)
+    rail, index = path.locate(row.stage)
+    is_counted = counters and rail is path.request and not rail.stages[index].assumed
+    counts = _counter_pieces(counters.stages.get(index)) if counters and is_counted else ()
+    return row_line(rail, replace(row, stage=index), width, counts)
+
+
+def _passed(path: WholePath) -> list[PathStep]:
+    return [step for step in path.request.trace.steps if step.is_routine]
+
+
+def _summary_line(path: WholePath, width: int) -> Line:
+    rail = path.request
+    signs = glyphs()
+    names = f" {signs.crumb} ".join(
+        name for name, _ in groupby(rail.stages[index].datapath for index in rail.path)
+    )
+    template = N_("{count} stages, allowed") if path.reply else N_("{count} stages, not reached")
+    note = tr(template, count=len(rail.path))
+    names = cut(one_line(names), width - cell_len(note) - 4, middle=True)
+    return spread([(f"{signs.tee} ", "dim"), (names, "head" if path.reply else "dim")], (note, "dim"), width)
+
+
+def _table_line(node_pass: NodePass, lookup: TableLookup | None, width: int, counts: Sequence[Piece]) -> Line:
+    signs = glyphs()
+    if lookup is None:
+        title: Line = [(f"{signs.open} OpenFlow ", "dim"), (one_line(node_pass.node), "head")]
+        return spread(title, (node_pass.end_text, "bad" if node_pass.end == "dropped" else "dim"), width)
+    by_fit: dict[str, Piece] = {
+        "other-flow": (signs.warn, "warn"),
+        "follows": (signs.warn, "dim"),
+        "parts": (signs.bad, "bad"),
+    }
+    rule = lookup.rule
+    match = tr("no flow matches") if rule.no_match else rule.match or tr("any packet")
+    line: Line = [
+        by_fit.get(lookup.fit, (signs.down, "dim")),
+        (f"  {rule.table:>3} ", "dim"),
+        (f"{one_line(lookup.stage or lookup.bridge):<23} ", "dim" if lookup.fit == "quiet" else "name"),
+        *counts,
+    ]
+    return [*line, *highlight(cut(one_line(match), max(1, width - cell_len(plain(line)))), "openflow")]
+
+
+def _counter_pieces(count: FlowCount | None) -> list[Piece]:
+    """Return ``    12,345    +17 ``: the packets of a flow, and their growth."""
+    if count is None:
+        return [(f"{'-':>10} {'':>7} ", "dim")]
+    growth = {None: "", 0: "="}.get(count.grown, f"+{count.grown or 0:,}")
+    return [
+        (f"{count.packets:>10,} ", "strong" if count.packets else "dim"),
+        (f"{growth:>7} ", "change" if count.grown else "dim"),
+    ]
+
+
+def _point_name(point: PointCounts) -> str:
+    return tr(_POINTS[point.kind]) if point.kind in _POINTS else one_line(point.name or point.node)
+
+
+def _packet_pieces(point: PointCounts) -> list[Piece]:
+    return [
+        (f"{'?' if count is None else count:>{PACKET_CELLS // 2}}", "strong" if count else "warn")
+        for count in (point.requests, point.replies)
+    ]

@@ -1,0 +1,94 @@
+"""The commands of the trace screen that add real packets to its result."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from ko_tui.backend.commands.follow.packets import follow, require_live_cluster
+from ko_tui.backend.commands.query import Probe, check_need
+from ko_tui.backend.commands.trace.captures import with_captures, with_counts
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.follow.model import PathCapture
+    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.screens.trace.verdict import VerdictScreen
+
+TOPIC = "packets"
+
+
+class RealPackets:
+    """Tries the connection of a screen, or counts its packets. Ctrl+C diagnoses the packets seen so far."""
+
+    def __init__(self, screen: VerdictScreen) -> None:
+        self._screen = screen
+
+    def action_probe(self) -> None:
+        if self._is_allowed(tr("trace --probe sends packets")):
+            self._screen.when_complete(self._probe)
+
+    def action_follow(self) -> None:
+        if self._is_allowed(tr("A capture reads the payload of packets")):
+            self._screen.when_complete(self._follow)
+
+    def _is_allowed(self, reason: str) -> bool:
+        session = self._screen.session
+        assert session is not None
+        try:
+            require_live_cluster(session)
+            check_need(Probe(reason), session.options)
+        except KoError as error:
+            self._screen.notices.show_error(error)
+            return False
+        return TOPIC not in self._screen.tasks
+
+    def _probe(self, traced: TraceResult) -> None:
+        screen = self._screen
+
+        def probe(session: Cluster, cancel: Cancel) -> TraceResult:
+            from ko_tui.backend.commands.trace.probe import with_probe  # loads the parsers of a kernel
+
+            return with_probe(session, traced, cancel, lambda text: screen.report_progress(cancel, text))
+
+        screen.run_task(
+            TOPIC, probe, self._show, label=tr("probing"), on_progress=self._show_progress, cleans_up=True
+        )
+
+    def _follow(self, traced: TraceResult) -> None:
+        screen = self._screen
+        shown = screen.result if screen.result.attempt else traced
+
+        def count(session: Cluster, cancel: Cancel) -> TraceResult:
+            paths = follow(
+                session,
+                traced,
+                cancel=cancel,
+                on_text=lambda text: screen.report_progress(cancel, text, latest=True),
+                on_counts=lambda paths: screen.report_progress(cancel, paths),
+            )
+            return with_captures(shown, paths)
+
+        screen.run_task(
+            TOPIC,
+            count,
+            self._show,
+            label=tr("following packets"),
+            on_progress=self._show_progress,
+            cleans_up=True,
+        )
+
+    def _show_progress(self, progress: str | Sequence[PathCapture]) -> None:
+        if isinstance(progress, str):
+            self._screen.notices.show(progress)
+        else:
+            self._screen.show_result(with_counts(self._screen.result, progress))
+
+    def _show(self, result: TraceResult) -> None:
+        self._screen.notices.clear()
+        self._screen.show_result(replace(result, datapath=self._screen.result.datapath))

@@ -1,0 +1,165 @@
+"""``trace --probe`` makes real connections, and without it a trace claims only what it has read."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from tests.lab.test_connection import CLIENT, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
+from tests.support.faults.making import at
+from tests.support.generated_faults.network import ConnectedLab
+from tests.support.generated_faults.states import run_json
+from tests.support.lab.running import RunningLab
+from tests.support.lab.sockets import inside
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+STATUS = {"delivered": 0, "allowed": 0, "blocked": 1, "fails": 1, "not_checked": 3}
+FAR_NODE = "kube-ovn-control-plane"
+
+
+@pytest.fixture(scope="module")
+def lab() -> Iterator[RunningLab]:
+    with ConnectedLab() as running:
+        yield running
+
+
+def trace(lab: RunningLab, line: str, source: str = CLIENT) -> dict[str, Any]:
+    answer = run_json(lab, "trace", source, *line.split())
+    assert answer.status == STATUS[answer.document["outcome"]]
+    return answer.document
+
+
+def udp_server(lab: RunningLab, port: int) -> socket.socket:
+    server = inside(NAMESPACE, lambda: socket.socket(type=socket.SOCK_DGRAM))
+    server.bind(("10.16.0.13", port))
+    server.settimeout(60)
+    return server
+
+
+@pytest.mark.parametrize(
+    ("target", "read", "tried"),
+    [
+        (POD, "delivered", "delivered"),
+        (WEB, "delivered", "delivered"),
+        ("fd00:10:16::d icmp", "delivered", "delivered"),
+        ("10.16.0.1 icmp", "delivered", "delivered"),
+        ("198.51.100.7 tcp 7070", "allowed", "delivered"),
+        ("default/vm1 icmp", "allowed", "delivered"),
+        ("prod/api-6b9f7 tcp 80", "blocked", "blocked"),
+        ("10.16.0.13 udp 81", "fails", "fails"),
+    ],
+)
+def test_outcome_without_and_with_the_probe(lab: RunningLab, target: str, read: str, tried: str) -> None:
+    plain = trace(lab, target)
+    assert (plain["outcome"], "attempt" in plain) == (read, False)
+    probed = trace(lab, f"{target} --probe")
+    assert probed["outcome"] == tried
+    assert bool(probed["attempt"]["succeeded"]) is (tried == "delivered")
+
+
+def test_loss_on_the_wire_is_untested_until_the_probe_locates_it(lab: RunningLab) -> None:
+    rules = "add table bridge t; add chain bridge t c { type filter hook forward priority 0; }"
+    change = f"wire: nft '{rules}; add rule bridge t c udp dport 6081 drop'"
+    with changed(lab, change, "wire: nft delete table bridge t"):
+        assert ("wire", "untested") in [(step["part"], step["kind"]) for step in trace(lab, POD)["steps"]]
+        probed = trace(lab, f"{POD} --probe")
+    assert (probed["outcome"], probed["attempt"]["error"]) == ("fails", "ETIMEDOUT")
+    assert probed["findings"][0]["facts"]["last_seen"] == {"kind": "tunnel", "node": NODE, "name": "tunnel"}
+
+
+def test_rule_that_is_not_understood_is_named_by_its_counter(lab: RunningLab) -> None:
+    rule = "INPUT -p tcp -m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-mode packets -j DROP"
+    with changed(lab, f"{SERVER}: iptables -A {rule}", f"{SERVER}: iptables -F"):
+        plain = trace(lab, POD)
+        probed = trace(lab, f"{POD} --probe")
+    assert plain["outcome"] == "not_checked" and "--probe" in plain["next_steps"][0]
+    assert probed["outcome"] == "fails" and "connbytes" in probed["headline"]
+
+
+def test_refused_read_is_not_checked_until_the_probe_connects(lab: RunningLab) -> None:
+    with lab.faults.active("http_status", command="iptables", code=403):
+        assert trace(lab, POD)["outcome"] == "not_checked"
+        assert trace(lab, f"{POD} --probe")["outcome"] == "delivered"
+
+
+def test_probe_that_cannot_run_is_not_checked(lab: RunningLab) -> None:
+    with lab.faults.active("http_status", command="threading", code=403):
+        refused = trace(lab, f"{POD} --probe")
+    assert refused["outcome"] == "not_checked" and "rbac --probe" in refused["next_steps"][0]
+    assert trace(lab, f"{POD} --probe", "default/vm1")["reason"] == "probe.not_run"
+
+
+@pytest.mark.parametrize(("pod", "chain"), [(CLIENT, "OUTPUT"), (SERVER, "PREROUTING")])
+def test_connection_to_a_sidecar_proves_no_delivery(lab: RunningLab, pod: str, chain: str) -> None:
+    change = f"{pod}: iptables -t nat -A {chain} -p tcp --dport 81 -j REDIRECT --to-ports 7070"
+    with changed(lab, change, f"{pod}: iptables -t nat -F"):
+        probed = trace(lab, "10.16.0.13 tcp 81 --probe")
+    assert (probed["outcome"], probed["attempt"]["succeeded"]) == ("not_checked", 1)
+
+
+def test_rule_for_the_user_of_the_application_is_not_tested_by_root(lab: RunningLab) -> None:
+    change = f"{CLIENT}: iptables -A OUTPUT -m owner --uid-owner 7 -j DROP"
+    with changed(lab, change, f"{CLIENT}: iptables -F"):
+        assert trace(lab, f"{POD} --probe")["attempt"]["limits"]
+
+
+def test_silent_udp_server_is_not_a_failure_and_gets_no_data(lab: RunningLab) -> None:
+    with udp_server(lab, 5140) as server:
+        probed = trace(lab, "10.16.0.13 udp 5140 --probe")
+        assert server.recv(100) == b""
+    assert probed["ok"] and probed["attempt"]["limits"]
+
+
+@pytest.mark.parametrize(
+    ("code", "address", "outcome"),
+    [(0, "10.96.0.100", "delivered"), (0, "10.96.0.7", "not_checked"), (3, "", "fails")],
+)
+def test_name_is_looked_up_at_the_pods_server(lab: RunningLab, code: int, address: str, outcome: str) -> None:
+    def reply(server: socket.socket) -> bytes:
+        query, peer = server.recvfrom(512)
+        record = bytes.fromhex("c00c 0001 0001 0000001e 0004") + socket.inet_aton(address) if address else b""
+        server.sendto(query[:2] + bytes([0x81, code, 0, 1, 0, bool(address)]) + query[8:] + record, peer)
+        return query
+
+    spec = {"dnsPolicy": "None", "dnsConfig": {"nameservers": ["10.16.0.13"]}}
+    lab.patch("Pod", "server", "default", lambda pod: pod["spec"].update(spec))
+    with udp_server(lab, 53) as server, ThreadPoolExecutor() as pool:
+        query = pool.submit(reply, server)
+        assert trace(lab, "web.default.svc.cluster.local:80 --probe")["outcome"] == outcome
+        assert b"\3web\7default\3svc" in query.result()
+
+
+def test_drop_needs_a_node_with_current_flows(lab: RunningLab) -> None:
+    control = f"{FAR_NODE}: ovn-appctl -t ovn-controller debug"
+    with changed(lab, "nb: acl-add ovn-default to-lport 1500 'tcp.dst == 8080' drop", UNDO_ACLS):
+        assert not connects(lab, POD)
+        assert trace(lab, POD)["outcome"] == "fails"
+        at(lab, f"{control}/pause")
+        try:
+            assert trace(lab, POD)["outcome"] == "not_checked"
+            sources = run_json(lab, "reach", *POD.split()).document["sources"]
+            assert trace(lab, f"{POD} --probe")["outcome"] == "fails"
+        finally:
+            at(lab, f"{control}/resume")
+    assert {source["source"]: source["outcome"] for source in sources}[CLIENT] == "not_checked"
+
+
+@pytest.mark.parametrize(
+    "fault", [{"command": "nsenter", "code": 403}, {"path": "endpointslices", "code": 500}]
+)
+def test_pod_with_an_unread_step_is_not_checked(lab: RunningLab, fault: dict[str, Any]) -> None:
+    with lab.faults.active("http_status", **fault):
+        assert run_json(lab, "why", SERVER).status == 3
+
+
+def test_open_ports_name_a_virtual_ip_as_not_checked(lab: RunningLab) -> None:
+    options = "virtual-ip=10.16.0.200 virtual-parents=web-1.default"
+    change = f"nb: lsp-add ovn-default vip1 -- lsp-set-type vip1 virtual -- lsp-set-options vip1 {options}"
+    with changed(lab, change, "nb: lsp-del vip1"):
+        answer = run_json(lab, "reach", SERVER, "--from", CLIENT)
+    assert answer.status == 3
+    assert {"addresses": ["10.16.0.200"]} in [finding["facts"] for finding in answer.document["findings"]]
