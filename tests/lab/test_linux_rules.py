@@ -143,7 +143,7 @@ UNREAD = [
     (OUT, "ip rule add tos 0x10 prohibit", "tos"),
     (OUT, f"ip route add {POD} via 100.64.0.1 hoplimit 1", "hoplimit"),
     (OUT, f"ip route add {POD} via 100.64.0.1 window 1", "window"),
-    (OUT, f"ip route add {POD} nexthop via 100.64.0.1 weight 2 nexthop via 172.18.0.1", "next hops"),
+    (OUT, f"ip route add {POD} nexthop via 100.64.0.1 weight 2 nexthop via 172.18.0.1", "nexthop"),
 ]  # fmt: skip
 KUBE_OVN = "xz -dc dual-stack.ipset.xz | ipset restore"
 USUAL_NODES = {
