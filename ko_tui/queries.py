@@ -105,14 +105,14 @@ QUERIES: dict[str, CommandEntry] = {
             ToolSpec(
                 "Why does a connection fail? Next: fix, when, or follow if it is delivered.",
                 parameters=_CONNECTION,
-                keep=("verdict", "reason", "headline", "cause", "answer", "notes", "next_steps"),
+                keep=("outcome", "verdict", "reason", "headline", "cause", "answer", "notes", "next_steps"),
             ),
             ToolSpec(
                 "Which flows nearly matched a dropped packet? Next: fix.",
                 name="why_not",
                 parameters=_CONNECTION,
                 fixed={"why_not": True},
-                keep=("verdict", "reason", "headline", "cause", "why_not"),
+                keep=("outcome", "verdict", "reason", "headline", "cause", "why_not"),
             ),
         ),
     ),
@@ -159,7 +159,7 @@ QUERIES: dict[str, CommandEntry] = {
                 "Which change of an object would make a connection work? Nothing is applied. Patches are for "
                 "kubectl patch --type merge. Unless exact is true, a repair has side effects.",
                 parameters=_CONNECTION,
-                keep=("works", "reason", "cause", "repairs"),
+                keep=("outcome", "works", "reason", "cause", "repairs"),
             ),
         ),
     ),

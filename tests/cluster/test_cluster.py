@@ -128,4 +128,4 @@ def test_the_verdict_agrees_with_a_real_connection(workloads: Workloads, connect
     assert result.returncode == (0 if real == "ok" else 1), summary
     assert "verdict" in trace, summary  # a crash also exits with 1
     if real == "ok":
-        assert trace.get("scope") == "end_to_end", f"Not read to its end: {summary}"
+        assert trace["outcome"] == "delivered", f"Not read to its end: {summary}"

@@ -180,7 +180,7 @@ def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target
     assert connects(lab, target, attempts=20)
     before = len(lab.audit)
     answer = run_json(lab, "trace", CLIENT, *target.split())
-    assert (answer.status, answer.document["scope"]) == (0, "end_to_end")
+    assert (answer.status, answer.document["outcome"]) == (0, "delivered")
     assert {step["part"] for step in answer.document["steps"]} >= {"route", "socket"}
     assert sum(request.path.endswith("/exec") for request in lab.audit[before:]) <= 30
 
@@ -218,7 +218,7 @@ def test_nftables_table_is_not_taken_for_empty(lab: RunningLab) -> None:
 @pytest.mark.parametrize("option", ["--ovn-only", "--read-only-strict"])
 def test_ovn_alone_allows_a_closed_port(lab: RunningLab, option: str) -> None:
     answer = run_json(lab, "trace", CLIENT, SERVER, "tcp", "81", option)
-    assert (answer.status, answer.document["scope"], answer.document["steps"]) == (0, "ovn", [])
+    assert (answer.status, answer.document["outcome"], answer.document["steps"]) == (0, "allowed", [])
 
 
 @pytest.mark.parametrize(("change", "target"), [(BLOCK_ARP, POD), (STATELESS, DNS)], ids=["arp", "reply"])
@@ -292,13 +292,14 @@ def test_paused_controller_explains_its_stale_flow(lab: RunningLab) -> None:
 
 
 @pytest.mark.parametrize(
-    ("server", "scope"), [("10.16.0.222", "ovn"), ("198.51.100.7", "ovn"), ("10.96.0.10", "end_to_end")]
+    ("server", "outcome"),
+    [("10.16.0.222", "not_checked"), ("198.51.100.7", "allowed"), ("10.96.0.10", "delivered")],
 )
-def test_host_name_is_delivered_only_with_its_lookup(lab: RunningLab, server: str, scope: str) -> None:
+def test_host_name_is_delivered_only_with_its_lookup(lab: RunningLab, server: str, outcome: str) -> None:
     spec = {"dnsPolicy": "None", "dnsConfig": {"nameservers": [server]}}
     lab.patch("Pod", "server", "default", lambda pod: pod["spec"].update(spec))
-    assert connects(lab, f"{server} udp 53", attempts=2) is (scope == "end_to_end")
-    assert run_json(lab, "trace", CLIENT, "web.default:80").document["scope"] == scope
+    assert connects(lab, f"{server} udp 53", attempts=2) is (outcome == "delivered")
+    assert run_json(lab, "trace", CLIENT, "web.default:80").document["outcome"] == outcome
 
 
 def test_wrong_neighbour_of_a_userspace_tunnel_is_named(lab: RunningLab) -> None:

@@ -468,16 +468,16 @@ async def test_on_the_trace_screen(
     async with app.run_test(size=(80, 24), message_hook=messages.append) as pilot:
         driven = Driven(app, pilot, messages)
         await driven.settled()
-        await driven.traced("default/client default/web-0 tcp 8080")
+        screen = await driven.traced("default/client default/web-0 tcp 8080")
         await driven.press("f")
-        await driven.until(lambda: "watching 2 nodes" in driven.text() and "REQUESTS" in driven.text())
+        await driven.until(
+            lambda: "watching 2 nodes" in driven.text() and "requests, replies" in driven.text()
+        )
         await driven.press("ctrl+c")  # nobody waits for packets that do not come
-        await driven.until(lambda: "No packets from default/client to default/web-0" in driven.text())
-        await driven.press("escape")
-        await driven.command("probe")
-        await driven.type("default/client")
-        await driven.press("enter")
-        await driven.until(lambda: "Packets to default/web-0 arrive: 30 of 30." in driven.text())
+        await driven.until(lambda: "No packets were seen" in driven.text())
+        await driven.press("p")
+        await driven.until(lambda: screen.result.attempt is not None)
+        assert app.screen is screen and "Delivered: connected in" in driven.text()
 
 
 @pytest.mark.slow

@@ -14,7 +14,7 @@ from tests.support.faults.making import at
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
-from tests.support.lab.sockets import inside
+from tests.support.lab.sockets import NETNS, inside
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 STATUS = {"delivered": 0, "allowed": 0, "blocked": 1, "fails": 1, "not_checked": 3}
@@ -34,7 +34,7 @@ def trace(lab: RunningLab, line: str, source: str = CLIENT) -> dict[str, Any]:
 
 
 def udp_server(lab: RunningLab, port: int) -> socket.socket:
-    server = inside(NAMESPACE, lambda: socket.socket(type=socket.SOCK_DGRAM))
+    server = inside(NETNS / lab.cluster.netns(SERVER), lambda: socket.socket(type=socket.SOCK_DGRAM))
     server.bind(("10.16.0.13", port))
     server.settimeout(60)
     return server

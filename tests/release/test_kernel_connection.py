@@ -38,10 +38,11 @@ def check(lab: KernelLab, client: str, target: str, reason: str) -> None:
     """Compare a real connection and its trace with the ``reason`` for which it fails, or ""."""
     real = lab.shell(client.removeprefix("node/"), f"curl -s --noproxy '*' -m 8 http://{target}/")
     assert bool(real.returncode) == bool(reason)
-    document = run_json(lab, "trace", client, target).document
-    assert (document["reason"], document["scope"]) == (reason, "ovn" if reason else "end_to_end"), document[
-        "headline"
-    ]
+    for options in ((), ("--probe",)):
+        document = run_json(lab, "trace", client, target, *options).document
+        outcome = "fails" if reason else "delivered"
+        assert (document["reason"], document["outcome"]) == (reason, outcome), document["headline"]
+    assert bool(document["attempt"]["error"]) == bool(reason)
 
 
 @pytest.mark.parametrize("target", ["10.16.0.13:8080", "10.96.0.100:80"])

@@ -27,7 +27,7 @@ QUERY = [words for words in ALLOWED if "query" in words]
 @pytest.fixture(scope="module")
 def policies() -> dict[str, Admission]:
     found = {}
-    for profile in ("read-only", "capture"):
+    for profile in ("read-only", "capture", "probe"):
         loaded = yaml.safe_load_all(rbac_yaml(profile))
         found[profile] = Admission(next(o for o in loaded if o["kind"] == "ValidatingAdmissionPolicy"))
     return found

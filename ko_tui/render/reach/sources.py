@@ -24,7 +24,7 @@ def state_word(state: ReachState) -> Piece:
         return tr("n/a"), "dim"
     is_partial = state in (ReachState.PARTLY, ReachState.PARTLY_BLOCKED)
     word = tr("{outcome} partly", outcome=outcome.label) if is_partial else outcome.label
-    return word, outcome_sign(outcome)[1]
+    return word, "dim" if state is ReachState.UNVERIFIED else outcome_sign(outcome)[1]
 
 
 def reach_state(result: Reach) -> Piece:

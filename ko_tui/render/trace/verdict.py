@@ -32,8 +32,7 @@ _OPTION = regex(rf"(?:{'|'.join(_OPTION_SHORTCUTS)}|--ct)(?![\w-])|--engine ")
 def outcome_line(result: TraceResult) -> Line:
     """Return the headline of a connection, and the closest flows of a drop that has no other cause."""
     explained = result.whole
-    text, tone = outcome_piece(result.outcome, result.headline)
-    line: list[Piece] = [(text, "warn" if explained.skips_policy and result.works else tone)]
+    line = [_headline_piece(result.outcome, result.headline, explained)]
     if explained.why and not explained.cause and explained.rule_verdict is None:
         line.append((f" {visible(explained.why)}", "strong"))
     return line
@@ -43,7 +42,13 @@ def verdict_line(explained: ExplainedTrace) -> Line:
     """Return what the flows do with a single packet, which is not traced as a connection."""
     is_known = explained.verdict not in (Verdict.UNKNOWN, Verdict.CONTROLLER)
     passes = explained.verdict not in (Verdict.DROPPED, Verdict.PARTLY)
-    return [outcome_piece(Outcome.of(passes if is_known else None), explained.headline)]
+    return [_headline_piece(Outcome.of(passes if is_known else None), explained.headline, explained)]
+
+
+def _headline_piece(outcome: Outcome, headline: str, explained: ExplainedTrace) -> Piece:
+    """Return a headline after its symbol. It is a warning if the packet passes a policy that is not in force."""
+    text, tone = outcome_piece(outcome, headline)
+    return text, "warn" if explained.skips_policy and explained.arrives else tone
 
 
 def note_lines(explained: ExplainedTrace) -> list[Line]:

@@ -17,8 +17,6 @@ from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
 from ko_tui.screens.frame.tasks import TaskError, TaskResult
 from ko_tui.screens.frame.text import TextScreen
-from ko_tui.screens.trace.datapath import DatapathScreen
-from ko_tui.widgets.line_view import LineView
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
 from tests.support.lab.places import until
@@ -50,39 +48,31 @@ def topics(driven: Driven) -> list[str]:
 @drives(
     "trace.openflow",
     "steps.unfold",
-    "datapath.pane",
-    "datapath.filter",
 )
 async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: RunningLab) -> None:
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         await driven.traced(ACROSS)
         await driven.press("F")
-        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen), "the tree")
+        await driven.until(lambda: driven.app.screen.stages.rail.datapath, "the tree")
         await driven.settled()
         screen = driven.app.screen
         assert topics(driven).count("datapath") == 1 and not driven.heard(TaskError)
         shown = driven.text()
-        assert re.search(r"(\d+) of \1 stages compared", shown)
-        assert "kube-ovn-worker  in via client.default" in shown and "ls_in_check_port_sec" in shown
-        assert "without effect: ls_in_apply_port_sec" in shown
+        assert "OpenFlow kube-ovn-worker " in shown and "ls_in_check_port_sec" in shown
         assert "The logical trace matches the same flow." in shown
-        rows = len(screen.steps.rows)
+        rows = len(screen.stages.rows)
         await driven.press("z")
-        assert len(screen.steps.rows) > rows
+        assert len(screen.stages.rows) > rows
         await driven.press("z")
-        assert len(screen.steps.rows) == rows
+        assert len(screen.stages.rows) == rows
         await driven.press("slash")
-        await driven.paste("web-0.default")
+        await driven.paste("OpenFlow kube-ovn-worker2")
         await driven.press("enter")
-        assert screen.steps.current[0].node == "kube-ovn-worker2" and screen.steps.current[1] is None
+        assert screen.current_node() == "kube-ovn-worker2" and screen.current_lookup is None
+        assert re.search(r"(\d+) of \1 stages compared", driven.text())
         await driven.sees("Datapath actions", "sent out of web-0.default")
-        moved = driven.heard(LineView.Moved)
-        assert moved and moved[-1].index == screen.steps.cursor
-        await driven.press("tab")
-        assert driven.app.focused is screen.query_one("#explanation")
-        await driven.press("tab", "r")
-        await driven.until(lambda: topics(driven).count("datapath") == 2)
-        assert "Refreshed." in driven.text()
+        await driven.press("F")
+        assert not any(row.table for row in screen.stages.rows)
         for form, words in (("txt", "=== OpenFlow"), ("md", "## OpenFlow")):
             exported = export(screen.result, FORMATS[f".{form}"], None, 0.0)
             assert words in exported and "sent out of web-0.default" in exported
@@ -97,7 +87,10 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
 
 @pytest.mark.slow
 @lab
-@drives("trace.counts", "trace.no-counts", "datapath.counts")
+@drives(
+    "trace.counts",
+    "trace.no-counts",
+)
 async def test_packets_are_counted_at_each_stage(running: Running, running_lab: RunningLab) -> None:
     cluster = running_lab.cluster
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
@@ -131,30 +124,30 @@ async def test_packets_are_counted_at_each_stage(running: Running, running_lab: 
         await driven.command("no-counts")
         assert screen.counters.current is None and screen.stages.counts is None
         await driven.press("F")
-        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
+        await driven.until(lambda: driven.app.screen.stages.rail.datapath)
         await driven.command("counts")
         await driven.until(lambda: topics(driven).count("counts") == 3)
-        assert driven.app.screen.steps.counts
+        assert driven.app.screen.stages.counts
 
 
 @pytest.mark.slow
 @lab
-@drives("trace.logical", "datapath.logical", "datapath.flow", "openflow.logical")
+@drives("trace.logical", "openflow.logical")
 async def test_from_a_flow_to_its_logical_flow_and_back(running: Running, running_lab: RunningLab) -> None:
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         screen = await driven.traced("default/client prod/db-0 tcp 80")
         acl = screen.stages.current.stage
         assert acl.name in ("ls_out_acl", "ls_out_acl_action")
         await driven.press("F")
-        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
+        await driven.until(lambda: driven.app.screen.stages.rail.datapath)
         await driven.settled()
         tree = driven.app.screen
-        assert tree.steps.current[1].uuid == acl.uuid  # the tree begins where the trace stood
+        assert tree.current_lookup.uuid == acl.uuid  # the tree begins where the trace stood
         await driven.press("P")
         await logical_flow(driven, acl.uuid)
         await driven.press("3")
         await driven.until(lambda: driven.app.screen is tree)
-        await driven.press("F")
+        await driven.command(f"openflow kube-ovn-worker cookie=0x{acl.uuid}")
         await driven.until(lambda: isinstance(driven.app.screen, NodeFlowsScreen))
         await driven.until(lambda: driven.app.screen.shown)
         await driven.settled()
@@ -163,9 +156,9 @@ async def test_from_a_flow_to_its_logical_flow_and_back(running: Running, runnin
         assert {flow.cookie for flow in flows.shown_flows()} == {acl.uuid}
         await driven.press("P")
         await logical_flow(driven, acl.uuid)
-        await driven.press("3", "escape")
+        await driven.press("3")
         await driven.until(lambda: driven.app.screen is screen)
-        await driven.press("P")
+        await driven.press("F", "P")
         await logical_flow(driven, acl.uuid)
 
 
@@ -179,7 +172,7 @@ async def logical_flow(driven: Driven, uuid: str) -> None:
 
 @pytest.mark.slow
 @lab
-@drives("trace.object", "datapath.object", "flows.object")
+@drives("trace.object", "flows.object")
 async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: RunningLab) -> None:
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         screen = await driven.traced("default/server prod/api tcp 80")
@@ -189,7 +182,7 @@ async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: R
         first = driven.app.screen.text
         assert "kind: NetworkPolicy" in first, first
         await driven.press("escape", "F")
-        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
+        await driven.until(lambda: driven.app.screen.stages.rail.datapath)
         await driven.settled()
         await driven.press("o")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
@@ -220,12 +213,12 @@ async def test_where_they_part_is_shown_first(running: Running, running_lab: Run
             await driven.until(lambda: screen.result.datapath is not None)
         finally:
             switch.run("ovs-ofctl", "--strict", "del-flows", "br-int", match)
-        await driven.sees("The node's OpenFlow differs from the SB database")
+        await driven.sees("does not follow the logical flows")
         assert screen.result.works is False, "as for trace --ovs"
         await driven.press("F")
-        await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
-        assert driven.app.screen.steps.current[1].fit == "parts"
-        await driven.sees("a flow in ls_in_l2_lkup that OVN did not create", "Paths diverge here.")
+        await driven.until(lambda: driven.app.screen.stages.rail.datapath)
+        assert driven.app.screen.current_lookup.fit == "parts"
+        await driven.sees("Paths diverge here.")
 
 
 @pytest.mark.slow

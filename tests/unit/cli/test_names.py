@@ -156,7 +156,7 @@ def test_other_commands_reject_unknown_names(line: str) -> None:
 
 def test_the_host_of_a_url_is_in_the_namespace_of_the_client() -> None:
     request = parse_line("prod/db-0 http://web")
-    assert (request.destination, request.by_hostname) == ("svc/prod/web", True)
+    assert (request.destination, request.hostname) == ("svc/prod/web", "web")
 
 
 @pytest.mark.parametrize(("options", "status"), [("", 2), ("-n vpc2", 1)])

@@ -53,7 +53,7 @@ def test_unreadable_text_beside_an_output_is_a_finding():
 def test_a_trace_is_explained(explain):
     status, out, _ = explain(given=traces("25.03.3")["trace-svc-dns-udp"])
     assert status == 0
-    assert out.startswith("✔ OVN forwards it to coredns-")
+    assert out.startswith("▷ OVN forwards it to coredns-")
     assert "Table  ls_in_lb: Picks an endpoint" in out
     assert "Sets   reg0[2]=1" in out
     assert not any(line != line.rstrip() for line in out.splitlines())
@@ -78,7 +78,7 @@ def test_a_file_is_read_and_json_printed(explain, tmp_path):
 
 def test_chinese_on_request(explain):
     _, out, _ = explain("--lang", "zh", given=traces("25.03.3")["trace-svc-dns-udp"])
-    assert out.startswith("✔ OVN 允许")
+    assert out.startswith("▷ OVN 将其转发")
 
 
 def test_logical_flows_are_explained(explain):

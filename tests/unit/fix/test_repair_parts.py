@@ -12,6 +12,7 @@ from ko_tui.backend.commands.fix.repairs import FixResult, Repair
 from ko_tui.backend.commands.fix.selections import wide_selections
 from ko_tui.backend.commands.fix.spec_repairs import SPEC_REPAIRS
 from ko_tui.backend.commands.what_if.edits import Edit, edit_spec, merge_patch
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.diagnosis.cause import Blocker
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.backend.paths.trace.request import parse_line
@@ -114,7 +115,7 @@ def test_private_fields_are_left_out(key: str) -> None:
 def test_a_manifest_warns_of_the_owner(key: str, owner: str) -> None:
     policy = KubeObject(Metadata("a", "prod", annotations={key: "shop"}), spec=WEB)
     repair = Repair([Edit("NetworkPolicy", policy, policy)], NetworkComparison(), 0, 0)
-    result = FixResult(parse_line("a/b c/d"), False, "", "", chosen=repair, ok=True)
+    result = FixResult(parse_line("a/b c/d"), False, Outcome.BLOCKED, "", "", chosen=repair, ok=True)
     _, warning = render_fix(result, Fix(()), Page())
     assert isinstance(warning, Note) and owner in warning.text and "shop" in warning.text
 

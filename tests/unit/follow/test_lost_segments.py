@@ -208,7 +208,7 @@ def test_data_that_the_receiver_never_acknowledges_is_lost(session: Cluster) -> 
     assert path.loss is not None and path.loss.key == "follow.ignored"
 
 
-@pytest.mark.parametrize(("arrived", "shown"), [(39, "✔ Packets"), (39, "39 of 40"), (10, "Only 10 of 40")])
+@pytest.mark.parametrize(("arrived", "shown"), [(39, "✔ Delivered"), (39, "39 of 40"), (10, "Only 10 of 40")])
 def test_the_headline_has_the_counts_of_the_table(session: Cluster, arrived: int, shown: str) -> None:
     assert shown in headline(followed(session, stream(40), stream(arrived)))
 

@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT, SCRIPT, batch_argv
 from ko_tui.backend.access.guard.check import check_argv
 from ko_tui.backend.access.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
+from ko_tui.backend.access.guard.probe import PROGRAM
 from ko_tui.backend.access.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
 from ko_tui.backend.access.guard.tables import SMALL_READS
 from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
@@ -137,6 +138,29 @@ def test_capture_is_a_profile_of_its_own(policies: dict[str, Admission]) -> None
     assert not policies["read-only"].admits(capture, READER)
     assert policies["capture"].admits(capture, CAPTURER)
     assert not policies["capture"].admits({"command": ["tcpdump", "-z", "sh"]}, CAPTURER)
+
+
+@pytest.mark.parametrize(
+    ("script", "arguments", "is_valid"),
+    [
+        (PROGRAM[-1], "tcp 10.16.0.13 80 1 web", True),
+        (PROGRAM[-1], "aaaa fd00::a 53 99 web.default", True),
+        (PROGRAM[-1], "tcp 10.16.0.13 80 100 web", False),
+        (PROGRAM[-1], "tcp localhost 80 1 web", False),
+        ("pass", "tcp 10.16.0.13 80 1 web", False),
+    ],
+    ids=["tcp", "dns", "count", "name", "script"],
+)
+def test_probe_is_a_profile_of_its_own(
+    policies: dict[str, Admission], script: str, arguments: str, is_valid: bool
+) -> None:
+    argv = ["nsenter", "--net=/run/netns/cni-1", *PROGRAM[:-1], script, *arguments.split()]
+    admitting = [
+        name for name, policy in policies.items() if policy.admits({"command": argv}, [f"ko-tui:{name}"])
+    ]
+    assert admitting == (["probe"] if is_valid else [])
+    assert check_argv(argv).allowed is is_valid
+    assert not check_argv(argv, mode="strict").allowed
 
 
 def test_each_profile_asks_for_no_more_than_it_needs() -> None:

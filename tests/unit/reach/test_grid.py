@@ -36,14 +36,14 @@ def test_a_narrow_terminal_gets_the_other_columns_below(columns: list[GridColumn
     wide = [plain(line) for line in grid_lines(columns, "namespace", 80)]
     assert wide[0].split() == ["SERVICE", "default", "vpc2"] and len(wide) == 3
     assert wide[2].startswith("sticky:80") and wide[2].split()[-1] == "n/a"
-    narrow = [plain(line) for line in grid_lines(columns, "namespace", 36)]
-    assert len(narrow) == 7 and max(map(len, narrow)) <= 36
+    narrow = [plain(line) for line in grid_lines(columns, "namespace", 48)]
+    assert len(narrow) == 7 and max(map(len, narrow)) <= 48
 
 
 def test_a_cell_tells_what_is_not_certain(columns: list[GridColumn]) -> None:
     words = [[cell_piece(cell)[0] for cell in column.cells("namespace").values()] for column in columns]
-    assert "8 yes, 1 no, 1 unknown" in words[0]
-    assert cell_piece(columns[1].cells("pod")["default/client"]) == ("partly", "warn"), (
+    assert "8 Allowed, 1 Fails, 1 Not checked" in words[0]
+    assert cell_piece(columns[1].cells("pod")["default/client"]) == ("Fails partly", "bad"), (
         "the next one connects"
     )
 
@@ -66,5 +66,5 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "reach", "--to", "hairpin", "--from", "~^vpc2/", "--by", "node", "--csv"]) == 0
     assert capsys.readouterr().out.splitlines()[0] == "node,hairpin:80"
     assert main([ON_MODEL, "reach", "--to", "hairpin", "--from", "default/client", "--csv"]) == 0
-    assert capsys.readouterr().out.splitlines() == ["pod,hairpin:80", "default/client,yes"]
+    assert capsys.readouterr().out.splitlines() == ["pod,hairpin:80", "default/client,Allowed"]
     assert main([ON_MODEL, "reach", "--to", "nothing"]) == 2

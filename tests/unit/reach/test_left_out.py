@@ -29,6 +29,7 @@ from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
@@ -119,9 +120,9 @@ def test_a_snapshot_keeps_the_doubt(model: Cluster, tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("queried")
-def test_the_grid_has_no_yes_through_a_node_that_was_left_out(model: Cluster) -> None:
+def test_the_grid_counts_connections_through_a_node_that_was_left_out(model: Cluster) -> None:
     result = ReachQuery(to="~kube-dns$", sources="~^default/client$").run(model)
-    assert cell_piece(result.columns[0].cells("pod")["default/client"]) == ("allowed", "dim")
+    assert cell_piece(result.columns[0].cells("pod")["default/client"]) == ("Allowed", "accent")
     assert result.services[0].groups["default/client"].only_ovn == 1
 
 
@@ -191,5 +192,7 @@ def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:
 
 
 def test_fix_has_no_tick_if_its_result_is_unknown() -> None:
-    result = FixResult(TraceRequest("default/client", "default/server"), True, "", "", ok=None)
+    result = FixResult(
+        TraceRequest("default/client", "default/server"), True, Outcome.ALLOWED, "", "", ok=None
+    )
     assert plain(repair_lines(result, str)[0]).startswith(glyphs().unknown)

@@ -132,7 +132,7 @@ def test_every_endpoint_of_a_service_counts(model: Cluster) -> None:
     assert found["default/server"].reached is True and found["default/server"].tried == 3
     partly = found["default/dhcp-pod"]
     assert partly.partly and partly.missed == ("10.16.0.12:8080",), "its answers leave by a floating address"
-    assert "the reply is lost" in partly.why
+    assert "Reply lost" in partly.why
     assert not any(key.startswith("node//") for key in found)
 
 
@@ -253,7 +253,7 @@ def test_each_reason_has_a_key(model: Cluster, source: str, destination: str, ke
 def test_a_trace_has_the_key_of_a_lost_reply(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "default/dhcp-pod", "default/web-0", "tcp", "80", "--json"]) == 1
     found = json.loads(capsys.readouterr().out)
-    assert found["reason"] == "reply_lost" and "the reply is lost" in found["headline"]
+    assert found["reason"] == "reply_lost" and "Reply lost" in found["headline"]
     assert main([ON_MODEL, "trace", "default/dhcp-pod", "default/web-0", "tcp", "80"]) == 1
     assert not {"✔", "+"} & {capsys.readouterr().out[0]}
 

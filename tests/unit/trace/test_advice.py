@@ -61,7 +61,7 @@ def traced(session: Cluster, line: str) -> TraceResult:
         ("default/client default/host-agent tcp 80", ["The node receives it on ovn0"]),
         ("default/client svc/default/sticky tcp 80", ["Connect again", "sessionAffinity: None"]),
         ("default/web-0 8.8.8.8 icmp", ["find MAC_Binding 'ip=\"203.0.113.1\"' "]),
-        ("node//kube-ovn-worker 9.9.9.9 icmp", ["In node//kube-ovn-worker: ip route get 9.9.9.9"]),
+        ("node//kube-ovn-worker 9.9.9.9 icmp", ["In node/kube-ovn-worker: ip route get 9.9.9.9"]),
         ("default/client 10.17.0.99 tcp 80", ["No port in OVN has 10.17.0.99"]),
         ("default/client 10.16.0.200 arp", ["goes to every port", "grep -w 10.16.0.200"]),
         ("default/client node//kube-ovn-worker2 tcp 10250", ["The node receives it on ovn0"]),

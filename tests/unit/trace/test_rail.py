@@ -5,16 +5,18 @@ from __future__ import annotations
 from functools import cache
 
 import pytest
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.service import with_endpoint
-from ko_tui.backend.paths.trace.whole import trace_request
+from ko_tui.backend.paths.trace.whole import trace_request, with_return_path
+from ko_tui.backend.paths.trace.whole_path import WholePath
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
-from ko_tui.ovn.explain.model import Remark, Weight
+from ko_tui.ovn.explain.model import PathStep, Remark, Weight
 from ko_tui.ovn.explain.registers import all_fields
 from ko_tui.ovn.explain.releases import releases
 from ko_tui.ovn.explain.trace.explain import explain_trace
@@ -243,12 +245,24 @@ def test_an_acl_reads_its_hint_first() -> None:
     assert "Reads  reg0[9]=1 an ACL may drop it (set in table 5)" in card
 
 
-@pytest.mark.parametrize(
-    "line", ["default/dhcp-pod 8.8.8.8 tcp 53", "default/web-0 svc/kube-system/kube-dns udp 53"]
-)
-def test_a_path_with_a_long_verdict_fits_80x24_without_its_routine_rows(model: Cluster, line: str) -> None:
-    result = traced(model, line)
-    rows = make_rail(result.whole).rows(Weight.CRUCIAL)
+def test_the_shortest_path_keeps_datapaths_and_acls_and_merges_the_checks(model: Cluster) -> None:
+    result = traced(model, "default/server svc/default/web tcp 80")
+    steps = [PathStep("route", "a", ""), PathStep("wire", "", "", "untested"), PathStep("socket", "b", "")]
+    path = WholePath(replace(result, flows=replace(result.flows, steps_after=steps)))
+    rows = path.rows(Weight.CRUCIAL)
+    datapaths = [path.stages[row.stage].datapath for row in rows if row.kind == "datapath"]
+    assert datapaths == ["ovn-default", "ovn-cluster", "ovn-default"]
+    assert sum("_acl" in path.stages[row.stage].stage.name for row in rows if row.kind == "stage") == 2
+    assert [row.kind for row in rows if row.step] == ["step", "checks"]
+
+
+def test_the_path_continues_with_a_lost_reply_and_opens_on_its_route(model: Cluster) -> None:
+    result = with_return_path(model, traced(model, "default/dhcp-pod default/web-0 tcp 8080"))
+    path = WholePath(result)
+    rows = path.rows(Weight.CRUCIAL, {path.deciding_stage()})
+    stage = path.stages[path.deciding_stage()]
+    assert (result.outcome, stage.stage.name, stage.effect.kind) == ("fails", "lr_in_ip_routing", "drop")
+    assert [row.kind for row in rows[:4]] == ["sender", "summary", "receiver", "reply"]
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 

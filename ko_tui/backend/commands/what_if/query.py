@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Annotated
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
@@ -18,6 +20,7 @@ from ko_tui.backend.commands.what_if.validation import ObjectRefusedError
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.writers.manifests import read_manifests, read_text
 from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison
+from ko_tui.backend.paths.reach.virtual_ips import unchecked_virtual_ips
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.arguments import OUTPUT
@@ -122,6 +125,8 @@ class WhatIf(Query[WhatIfResult], frozen=True):
                 if not self.json:
                     raise
                 comparison = NetworkComparison(refused=[error.what])
+        unchecked = (finding.title for finding in unchecked_virtual_ips(cluster))
+        comparison = replace(comparison, notes=[*comparison.notes, *unchecked])
         findings = [*_failure_findings(comparison), *comparison.findings]
         return WhatIfResult(comparison, ok=_is_ok(comparison), findings=findings)
 

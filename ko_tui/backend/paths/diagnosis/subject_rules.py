@@ -58,8 +58,10 @@ def problems_beyond_flows(trace: TracedPacket, model: Model) -> Finding | None:
 
 def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:
     """Report that a node on the path of a lost packet may have other flows than were traced."""
-    result = check_path(trace, model)
     nodes = nodes_passed(trace, model)
+    if not nodes or model.cluster.is_past:
+        return None
+    result = check_path(trace, model)
     problems = [problem for problem in result.problems if problem.subject.node in nodes]
     if any(isinstance(problem, (NoFlows, UserspaceSwitchStopped)) for problem in problems):
         return None
@@ -70,7 +72,7 @@ def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:
     for error in result.errors:
         if error.withholds_verdict and error.node in nodes and error.source != INSIDE_PODS:
             return unconfirmed_drop(unread_finding(error).title, error.advice)
-    if nodes and may_differ_from_nodes(model.cluster):
+    if may_differ_from_nodes(model.cluster):
         doubt, *_ = doubts(model.cluster)
         return unconfirmed_drop(doubt.title, doubt.next_step)
     return None

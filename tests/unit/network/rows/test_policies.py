@@ -270,7 +270,7 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
     assert (stale.verdict, missing.verdict) == (Verdict.DELIVERED, Verdict.DROPPED)
     assert [note.key for note in stale.notes] == ["drift.policy_too_open"]
     flows = ExplainedTrace(Trace(""), Verdict.DELIVERED, "")
-    assert [verdict_line(result.applied_to(flows))[0][1] for result in (stale, allowed)] == ["warn", "good"]
+    assert [verdict_line(result.applied_to(flows))[0][1] for result in (stale, allowed)] == ["warn", "accent"]
     assert [cause.key for cause in missing.causes] == ["drift.policy_too_closed"]
     assert (allowed.notes, [cause.key for cause in blocked.causes]) == ([], ["network_policy"])
     to_dns = check_request(parse_words(["9lives/cat", "svc/kube-system/kube-dns", "udp", "53"]))
