@@ -112,7 +112,9 @@ class Kernel:
 
     def _leave(self, original: KernelPacket, packet: KernelPacket, route: Route) -> Routed:
         if len(route.devices) > 1:
-            raise faults.UNKNOWN_ROUTE.at(self.place, address=packet.destination, route=route.description, family=packet.family)
+            raise faults.UNKNOWN_ROUTE.at(
+                self.place, address=packet.destination, route=route.description, family=packet.family
+            )
         device = _device(route)
         hop = route.gateway or packet.destination
         via = f" via {route.gateway}" if route.gateway else ""
