@@ -30,7 +30,7 @@ violations: list[str] = []
 
 @cache
 def _expressions(profile: str) -> list[Any]:
-    text = (DEPLOY / f"rbac-{profile}.yaml").read_text()
+    text = (DEPLOY / f"rbac-{profile}.yaml").read_text().replace("''", "'")  # as YAML quotes it
     return [re2.compile(found) for found in re.findall(r"variables\.line\.matches\(r'([^']+)'\)", text)]
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ko_tui.render.lines import plain
+
 import json
 import re
 
@@ -66,10 +68,10 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         await driven.press("z")
         assert len(screen.stages.rows) == rows
         await driven.press("slash")
-        await driven.paste("OpenFlow kube-ovn-worker2")
+        await driven.paste("sent out of web-0")
         await driven.press("enter")
         assert screen.current_node() == "kube-ovn-worker2" and screen.current_lookup is None
-        assert re.search(r"(\d+) of \1 stages compared", driven.text())
+        assert re.search(r"(\d+) of \1 stages compared", plain(screen.trace_view.step_card()[1][0]))
         await driven.sees("Datapath actions", "sent out of web-0.default")
         await driven.press("F")
         assert not any(row.table for row in screen.stages.rows)
