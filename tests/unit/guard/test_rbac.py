@@ -180,7 +180,8 @@ def test_names_and_groups_can_be_chosen(capsys: pytest.CaptureFixture[str]) -> N
     assert main(["--kube-ovn-namespace", "net-system", "rbac", "--operator", "--group", "it's ops"]) == 0
     loaded = list(yaml.safe_load_all(capsys.readouterr().out))
     kinds = [o["kind"] for o in loaded]
-    assert kinds == ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"]
+    assert kinds[:4] == ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"]
+    assert {item["metadata"]["name"] for item in loaded[4:]} == {"ko-tui-operator-nft"}
     assert loaded[2]["metadata"]["namespace"] == loaded[3]["metadata"]["namespace"] == "net-system"
     assert loaded[1]["subjects"][0]["name"] == "it's ops"
 
@@ -196,3 +197,19 @@ def test_the_files_in_deploy_are_what_the_command_prints(profile: Profile) -> No
 def test_cel_strings_mean_their_text(text: str) -> None:
     environment = celpy.Environment()
     assert str(environment.program(environment.compile(cel_string(text))).evaluate({})) == text
+
+
+@pytest.mark.parametrize("profile", PROFILES)
+def test_only_the_listing_of_nftables_runs_beside_kube_proxy(profile: Profile) -> None:
+    policy, _binding, role, _ = rbac_objects(profile, namespace="kube-ovn")[-4:]
+    assert (role["metadata"]["namespace"], role["rules"][0]["resources"]) == ("kube-system", ["pods/exec"])
+    admission = Admission(policy)
+
+    def admits(pod: str, command: str) -> bool:
+        return admission.refusal({"command": command.split()}, [f"ko-tui:{profile}"], pod=pod) is None
+
+    assert admits("kube-system/kube-proxy-a", "nft -j list table ip6 kube-proxy")
+    assert admits("kube-ovn/ovs-ovn-a", "ip addr show")
+    assert not admits("kube-system/etcd-a", "nft -j list table ip6 kube-proxy")
+    assert not admits("kube-system/kube-proxy-a", "ip addr show")
+    assert not admits("kube-system/kube-proxy-a", "nft -j flush table ip6 kube-proxy")
