@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from tests.support.generated_faults.states import run_json
+
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -218,6 +220,23 @@ def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster,
     assert result.explained.headline.startswith(
         f"Sent out by NAT gateway kube-system/{GATEWAY} from the address {EIP}. Its rule has counted "
     )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("line", [f"vpc2/tenant-a {OUTSIDE} icmp", f"{OUTSIDE} {EIP} tcp 8022"])
+def test_the_kernel_of_the_gateway_is_read(running_lab: RunningLab, gateway: str, line: str) -> None:
+    document = run_json(running_lab, "trace", line).document
+    assert document["outcome"] == "allowed", document["headline"]
+    policy = ("ip", "netns", "exec", gateway, "iptables-legacy", "-P", "FORWARD")
+    run(*policy, "DROP")
+    document = run_json(running_lab, "trace", line).document
+    run(*policy, "ACCEPT")
+    assert document["outcome"] == "fails"
+
+
+@pytest.mark.slow
+def test_a_port_without_a_dnat_rule_fails(running_lab: RunningLab, gateway: str) -> None:
+    assert run_json(running_lab, "trace", OUTSIDE, EIP, "tcp", "82").document["outcome"] == "fails"
 
 
 @pytest.mark.slow

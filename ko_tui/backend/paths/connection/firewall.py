@@ -176,6 +176,6 @@ class Firewall:
             self.record.add("nat", self.place, f"SNAT {before.source} → {after.source}", "rewrite")
         if after.target != before.target:
             if not is_usual and self.stack.is_local(after.destination):
-                self.record.add("nat", self.place, tr("redirected to a local proxy"), "unread")
+                self.record.add("proxy", self.place, tr("redirected to a local proxy"), "unread")
             text = f"{way.translation.target} {before.target} → {after.target}"
             self.record.add("nat", self.place, text, "rewrite")
