@@ -6,23 +6,26 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.generated_faults.network import ConnectedLab
-from tests.support.generated_faults.states import generate, judge
+from tests.support.generated_faults.grades import WRONG
+from tests.support.generated_faults.large_services import LargeServicesLab
+from tests.support.generated_faults.scenarios import SCENARIOS, generate
+from tests.support.generated_faults.states import judge
 from tests.support.lab.running import RunningLab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-SEED, STATES = 1, 20
+SEED = 1
+STATES = list(enumerate((*SCENARIOS, *["any-layer"] * 12)))
 
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[RunningLab]:
-    with ConnectedLab() as running:
+    with LargeServicesLab() as running:
         yield running
 
 
-@pytest.mark.parametrize("number", range(STATES))
-def test_verdict_is_not_false(lab: RunningLab, number: int) -> None:
-    result = judge(lab, generate(SEED, number))
-    assert result.state.changes
-    assert "verdict" in result.answer.document, str(result)
-    assert result.grade not in ("false delivered", "false alarm"), str(result)
+@pytest.mark.parametrize(("number", "scenario"), STATES)
+def test_verdict_is_not_false(lab: RunningLab, number: int, scenario: str) -> None:
+    for result in judge(lab, generate(SEED, number, scenario), probe=number < len(SCENARIOS)):
+        assert not result.skipped, str(result)
+        assert result.grade not in WRONG, str(result)
+        assert result.claim.outcome, str(result)

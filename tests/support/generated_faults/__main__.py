@@ -1,4 +1,4 @@
-"""``python -m tests.support.generated_faults COUNT [--seed SEED] [--only NUMBER...]``."""
+"""``python -m tests.support.generated_faults COUNT [--seed SEED] [--only NUMBER...] [--no-probe]``."""
 
 from __future__ import annotations
 
@@ -9,27 +9,34 @@ import sys
 import time
 from collections import Counter, deque
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor
+from functools import partial
 
-from tests.support.generated_faults.network import ConnectedLab
-from tests.support.generated_faults.states import Result, State, generate, judge, require_health
+from tests.support.generated_faults.grades import WRONG
+from tests.support.generated_faults.large_services import LargeServicesLab
+from tests.support.generated_faults.scenarios import SCENARIOS, State, generate
+from tests.support.generated_faults.states import Result, judge
 from tests.support.lab.places import LabFailed
 
-MAX_UNKNOWN, MIN_NAMED = 0.05, 0.9
+MAX_UNCHECKED, MIN_NAMED, MIN_LOCATED = 0.05, 0.9, 0.95
+_MIN_STATES_PER_LAB = 20
 
 
 def main(words: list[str]) -> int:
     options = _parser().parse_args(words)
-    states = [generate(options.seed, number) for number in options.only or range(options.count)]
+    numbers = options.only or range(options.count)
+    labs = max(1, min(options.labs, len(numbers) // _MIN_STATES_PER_LAB))
     print(f"Seed {options.seed}", flush=True)
-    started, results = time.monotonic(), []
-    for result in _results(states):
-        results.append(result)
-        if options.verbose or options.only or result.grade != "right":
-            print(result, flush=True)
-        if options.json:
-            print(json.dumps(result.answer.document))
-    print(f"\n{len(results)} of {len(states)} states judged in {time.monotonic() - started:.0f} s")
-    return 0 if _summarize(results) and len(results) == len(states) else 1
+    started = time.monotonic()
+    with ProcessPoolExecutor(labs) as pool:
+        shares = pool.map(partial(_run, options), [numbers[first::labs] for first in range(labs)])
+        results = sorted((result for share in shares for result in share), key=lambda result: result.number)
+    traces = [result for result in results if not result.is_probe]
+    print(f"\n{len(traces)} of {len(numbers)} states judged in {time.monotonic() - started:.0f} s")
+    goals = [len(traces) == len(numbers), _summarize_traces(traces)]
+    if not options.no_probe:
+        goals.append(_summarize_probes([result for result in results if result.is_probe]))
+    return 0 if all(goals) else 1
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -37,53 +44,81 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("count", nargs="?", type=int, default=300, help="the number of states")
     parser.add_argument("--seed", type=int, default=secrets.randbelow(10**6), help="default: a random one")
     parser.add_argument("--only", nargs="+", type=int, metavar="NUMBER", help="replay these states")
+    parser.add_argument("--scenario", choices=SCENARIOS, help="draw only states of this kind")
+    parser.add_argument("--no-probe", action="store_true", help="skip the trace with --probe")
+    parser.add_argument("--labs", type=int, default=2, help="the number of labs that run in parallel")
     parser.add_argument("--verbose", action="store_true", help="also print the answers that are right")
     parser.add_argument("--json", action="store_true", help="also print the JSON of each trace")
     return parser
 
 
-def _results(states: Sequence[State]) -> Iterator[Result]:
-    """Judge each state. If the lab fails, start a new one, and repeat an unfinished state once."""
+def _run(options: argparse.Namespace, numbers: Sequence[int]) -> list[Result]:
+    """Return the results of some states, and print each miss at once."""
+    states = [generate(options.seed, number, options.scenario) for number in numbers]
+    scenario = f" --scenario {options.scenario}" if options.scenario else ""
+    results = []
+    for result in _results(states, probe=not options.no_probe):
+        results.append(result)
+        if options.verbose or options.only or result.is_miss:
+            replay = f"make generated-faults SEED={options.seed} ARGS='--only {result.number}{scenario}'"
+            print(f"{result}\n    {replay}", flush=True)
+        if options.json:
+            print(json.dumps(result.answer.document), flush=True)
+    return results
+
+
+def _results(states: Sequence[State], *, probe: bool) -> Iterator[Result]:
+    """Judge each state. If the lab fails, start a new one, and repeat the state once."""
     pending, repeated = deque(states), set()
     while pending:
-        with ConnectedLab() as lab:
+        with LargeServicesLab() as lab:
             try:
                 while pending:
-                    state = pending[0]
-                    yield judge(lab, state)
-                    repeated.discard(pending.popleft().number)
-                    require_health(lab, state.connection)
+                    yield from judge(lab, pending[0], probe=probe)
+                    pending.popleft()
             except LabFailed as error:
-                print(
-                    f"{state.number} NEW LAB: {error}", *(each.text for each in state.changes), sep="\n    "
-                )
+                state = pending[0]
+                texts = (each.text for each in (*state.setup, *state.changes))
+                print(f"{state.number} NEW LAB: {str(error)[-1000:]}", *texts, sep="\n    ", flush=True)
                 if state.number in repeated:
                     pending.popleft()
                 repeated.add(state.number)
 
 
-def _summarize(results: Sequence[Result]) -> bool:
-    """Print the counts, and return whether they meet the goals."""
+def _summarize_grades(title: str, results: Sequence[Result]) -> bool:
+    """Print the count of each grade, and return whether no answer is wrong."""
     grades = Counter(result.grade for result in results)
-    named = [result.is_named for result in results if result.is_broken]
-    ovn_only = [not result.works for result in results if result.is_ovn_only]
-    print(f"Really failed: {sum(not result.works for result in results)}")
     print(
-        f"Unchanged, since the lab refused the change: {sum(not result.state.changes for result in results)}"
+        f"\n{title}: {len(results)} states, of which {sum(not each.truth.works for each in results)} really failed"
     )
-    print(f'False "Delivered": {grades["false delivered"]}')
-    print(f"False alarms: {grades['false alarm']}")
+    for grade in ("right", "not checked", "not named", *WRONG):
+        misses = [result.number for result in results if result.grade == grade and result.is_miss]
+        print(f"  {grade.capitalize()}: {grades[grade]}" + (f", misses {misses}" if misses else ""))
+    return not any(grades[grade] for grade in WRONG)
+
+
+def _summarize_traces(results: Sequence[Result]) -> bool:
+    """Print the counts without a probe, and return whether they meet the goals."""
+    is_right = _summarize_grades("Without the probe", results)
+    readable = [result for result in results if result.must_be_definite]
+    unchecked = sum(result.grade.endswith("not checked") for result in readable)
+    named = [result.grade == "right" for result in readable if result.truth.is_broken]
+    print(f"  Healthy usual states: {sum(result.truth.is_usual for result in results)}")
+    print(f"  Losses on the wire: {sum(result.truth.is_wire_loss for result in results)}")
+    print(f"  Changes that the lab refused: {sum(len(result.skipped) for result in results)}")
     print(
-        f"Unknown: {grades['unknown']} (only OVN was read: {len(ovn_only)}, of which {sum(ovn_only)} failed)"
+        f"  In {len(readable)} readable states: {unchecked} not checked, cause named in {sum(named)} of {len(named)}"
     )
-    print(f"Change named: {sum(named)} of {len(named)} connections that it broke")
-    print("Misses:", *(result.state.number for result in results if result.grade != "right"))
-    is_wrong = grades["false delivered"] or grades["false alarm"]
-    return (
-        not is_wrong
-        and grades["unknown"] <= MAX_UNKNOWN * len(results)
-        and sum(named) >= MIN_NAMED * len(named)
-    )
+    return is_right and unchecked <= MAX_UNCHECKED * len(readable) and sum(named) >= MIN_NAMED * len(named)
+
+
+def _summarize_probes(results: Sequence[Result]) -> bool:
+    """Print the counts with a probe, and return whether they meet the goals."""
+    is_right = _summarize_grades("With the probe", results)
+    located = [each.grade == "right" for each in results if each.truth.is_broken and each.must_be_definite]
+    print(f"  Attempts made: {sum(result.claim.has_attempt for result in results)}")
+    print(f"  Place of the loss, where no exec was refused: {sum(located)} of {len(located)}")
+    return is_right and sum(located) >= MIN_LOCATED * len(located)
 
 
 if __name__ == "__main__":

@@ -28,9 +28,24 @@ class Change:
     text: str
     apply: Callable[[RunningLab, ExitStack], None]
     names: tuple[str, ...]
+    place: str = ""  # a pattern for where it loses packets: a pod, a node, or "OVN" and a stage
+    layer: str = ""
 
     def is_named_in(self, answer: str) -> bool:
         return all(re.search(rf"\b({name})(?!\d)", answer, re.IGNORECASE) for name in self.names)
+
+    def is_at(self, places: str) -> bool:
+        return bool(self.place and re.search(rf"\b({self.place})(?![\w-])", places))
+
+
+def together(text: str, parts: list[Change], *names: str) -> Change:
+    """Return one change that applies several. Without a ``text``, it has theirs."""
+
+    def apply(lab: RunningLab, stack: ExitStack) -> None:
+        for part in parts:
+            part.apply(lab, stack)
+
+    return Change(text or "\n    ".join(part.text for part in parts), apply, names, parts[0].place)
 
 
 def shell(place: str, command: str, undo: str, *names: str, save: str = "") -> Change:
@@ -41,7 +56,7 @@ def shell(place: str, command: str, undo: str, *names: str, save: str = "") -> C
         at(lab, f"{place}: {command}")
         stack.callback(at, lab, f"{place}: {undo.replace('SAVED', saved)}")
 
-    return Change(f"{place}: {command}", apply, names)
+    return Change(f"{place}: {command}", apply, names, place)
 
 
 class Draw:

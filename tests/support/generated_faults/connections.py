@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import selectors
 import socket
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 
 from tests.support.lab import topology
@@ -24,6 +25,16 @@ PLAIN_PODS = tuple(
 )
 ROUTED_POD = topology.pod("default/dhcp-pod")
 TENANTS = (topology.pod("vpc2/tenant-a"), topology.pod("vpc2/tenant-b"))
+POOL = tuple(
+    Pod(f"member-{n}", "pool", NODES[n % 3].name, ips=(f"10.16.1.{n}", f"fd00:10:16::1{n:02x}"))
+    for n in range(1, 27)
+)
+LARGE_SERVICES = tuple(
+    Service(f"pool-{size}", "pool", (f"10.96.1.{size}",), WEB.ports, tuple(pod.key for pod in POOL[:size]))
+    for size in (4, 9, 20, len(POOL))
+)
+VIRTUAL_IP = "10.16.0.250"
+_PODS = {pod.key: pod for pod in (*topology.PODS, *POOL)}
 _SOCKETS_FOR_A_SERVICE = 24  # all miss one of three endpoints once in 17,000 tries
 
 
@@ -74,9 +85,13 @@ class Connection:
         return (self.client, *self.servers)
 
     @property
-    def is_inside(self) -> bool:
-        """Whether all ends are in the cluster."""
-        return all(end.node for end in self.ends)
+    def router(self) -> Node | None:
+        """The node whose kernel forwards the connection."""
+        return self.client.node if self.address == REMOTE_HOST else self.entry
+
+    @property
+    def uses_node_stack(self) -> bool:
+        return bool(self.router) or any(end.node and not end.pod for end in self.ends)
 
 
 def pod_end(pod: Pod, family: int = 4) -> End:
@@ -90,6 +105,8 @@ def random_connection(random: Random) -> Connection:
     node = random.choice(NODES)
     pod, host, remote = pod_end(first), End(node.name, node.ip, node=node), End("wire", REMOTE_HOST)
     family = random.choice((4, 4, 4, 6))
+    local, host_ip = pod_end(first, family), node.ips[family == 6]
+    dual_host = replace(host, address=host_ip)
     api = pod_end(topology.pod("prod/api-6b9f7"))
 
     def direct(kind: str, client: End, server: End) -> Connection:
@@ -103,8 +120,8 @@ def random_connection(random: Random) -> Connection:
         (1, Connection("with a policy", pod, (api,), api.name, api.address, "tcp", 80, is_allowed=is_peer)),
         (3, _to_service("pod to Service", pod_end(first, family), WEB, family)),
         (3, _to_service("DNS", pod, DNS)),
-        (2, direct("node to pod", host, pod)),
-        (2, Connection("pod to node", pod, (host,), node.ip, node.ip, protocol, PORT)),
+        (2, direct("node to pod", dual_host, local)),
+        (2, Connection("pod to node", local, (dual_host,), host_ip, host_ip, protocol, PORT)),
         (2, direct("natOutgoing", pod, remote)),
         (1, direct("SNAT in OVN", pod_end(ROUTED_POD), End("gateway", EXTERNAL_GATEWAY))),
         (2, _to_service("node to Service", host, random.choice((WEB, DNS)))),
@@ -114,18 +131,35 @@ def random_connection(random: Random) -> Connection:
     return random.choices(connections, weights)[0]
 
 
-def _endpoints(service: Service, family: int = 4) -> tuple[End, ...]:
-    return tuple(pod_end(topology.pod(key), family) for key in service.backends)
+def to_large_service(random: Random) -> Connection:
+    """Return a connection from a pod or a node to one of ``LARGE_SERVICES``."""
+    node = random.choice(NODES)
+    client = random.choice((*map(pod_end, PLAIN_PODS), *[End(node.name, node.ip, node=node)] * 2))
+    return _to_service("many endpoints", client, random.choice(LARGE_SERVICES))
+
+
+def to_virtual_ip(random: Random) -> Connection:
+    """Return a connection to ``VIRTUAL_IP`` from its own subnet or another."""
+    neighbour, holder = random.sample(PLAIN_PODS, 2)
+    client, server = (
+        pod_end(random.choice((neighbour, ROUTED_POD))),
+        replace(pod_end(holder), address=VIRTUAL_IP),
+    )
+    return Connection("virtual IP", client, (server,), VIRTUAL_IP, VIRTUAL_IP, "tcp", PORT)
+
+
+def endpoints_of(service: Service, family: int = 4) -> tuple[End, ...]:
+    return tuple(pod_end(_PODS[key], family) for key in service.backends)
 
 
 def _to_service(kind: str, client: End, service: Service, family: int = 4) -> Connection:
     port, target = service.ports[0], f"svc/{service.namespace}/{service.name}"
-    servers, address = _endpoints(service, family), service.ips[family == 6]
+    servers, address = endpoints_of(service, family), service.ips[family == 6]
     return Connection(kind, client, servers, target, address, port.protocol.lower(), port.port, service)
 
 
 def _to_node_port(client: End, node: Node) -> Connection:
-    return Connection("NodePort", client, _endpoints(WEB), node.ip, node.ip, "tcp", NODE_PORT, WEB, node)
+    return Connection("NodePort", client, endpoints_of(WEB), node.ip, node.ip, "tcp", NODE_PORT, WEB, node)
 
 
 def works(lab: Lab, connection: Connection, *timeouts: float) -> bool:
@@ -133,7 +167,8 @@ def works(lab: Lab, connection: Connection, *timeouts: float) -> bool:
 
     There is an attempt for each timeout, in seconds: a switch drops packets while it resolves a neighbour.
     """
-    return any(_attempt(lab, connection, seconds) for seconds in timeouts)
+    rounds = range(math.ceil(len(connection.servers) / 3))
+    return any(all(_attempt(lab, connection, seconds) for _ in rounds) for seconds in timeouts)
 
 
 def _attempt(lab: Lab, connection: Connection, seconds: float) -> bool:

@@ -30,7 +30,7 @@ def northbound(command: str, *names: str) -> Change:
         at(lab, f"nb: --wait=hv {command}")
         lab.cluster.sync()
 
-    return Change(f"ovn-nbctl {command}", apply, names)
+    return Change(f"ovn-nbctl {command}", apply, names, "OVN")
 
 
 def added_rows(rows: list[FlatRow]) -> Change:
@@ -155,7 +155,7 @@ def _southbound(operation: dict[str, Any], *names: str) -> Change:
             raise LabFailed("no row matches")
         _wait_for_nodes(cluster)
 
-    return Change(f"SB, with ovn-northd paused: {operation}", apply, names)
+    return Change(f"SB, with ovn-northd paused: {operation}", apply, names, "OVN")
 
 
 def _wait_for_nodes(lab: Lab) -> None:

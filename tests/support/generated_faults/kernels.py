@@ -146,7 +146,8 @@ def _pod_address(draw: Draw) -> Change:
     suffix = "/112 dev eth0 nodad" if draw.family == 6 else "/16 dev eth0"
     flush = f"ip -{draw.family} addr flush dev eth0 scope global"
     add = f"ip addr add {draw.unused_address()}{suffix}"
-    return _ip(draw.pod.key, draw.one(flush, add, f"{flush}; {add}"), flush, "address")
+    change = _ip(draw.pod.key, draw.one(flush, add, f"{flush}; {add}"), flush, "address")
+    return replace(change, place=rf"{change.place}|OVN \w+_port_sec")
 
 
 def _pod_link(draw: Draw) -> Change:
@@ -189,7 +190,7 @@ def _listener(draw: Draw) -> Change:
         stack.callback(servers.close, new)
 
     text = f"{old.pod}: the server of {old.protocol} {old.port} listens on {new.address} port {new.port}"
-    return Change(text, apply, (old.pod, "listen"))
+    return Change(text, apply, (old.pod, "listen"), old.pod)
 
 
 NODE = (_node_route, _node_link, _node_firewall, _node_setting, _node_nat)

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 from typing import Any
 
-from tests.support.generated_faults.change import Change, Draw, shell
+from tests.support.generated_faults.change import Change, Draw, shell, together
 from tests.support.generated_faults.connections import DNS, WEB
 from tests.support.generated_faults.databases import added_rows, endpoint, northbound
 from tests.support.generated_faults.network import nat_command
@@ -22,15 +22,9 @@ _VENDOR = {"vendor": "kube-ovn"}
 _ENTRIES = {"acls": r"acls|ACL \d+ of", "policyRoutes": r"policyRoutes|Policy route \d+ of"}
 
 
-def _together(text: str, parts: list[Change], *names: str) -> Change:
-    def apply(lab: RunningLab, stack: ExitStack) -> None:
-        for part in parts:
-            part.apply(lab, stack)
+def edited(kind: str, name: str, namespace: str, edit: Callable[[Object], None]) -> Change:
+    """Return a change of one object, without its rows."""
 
-    return Change(text, apply, names)
-
-
-def _edit(kind: str, name: str, namespace: str, edit: Callable[[Object], None]) -> Change:
     def apply(lab: RunningLab, stack: ExitStack) -> None:
         before = lab.get(kind, name, namespace)
         del before["metadata"]["resourceVersion"]
@@ -41,9 +35,9 @@ def _edit(kind: str, name: str, namespace: str, edit: Callable[[Object], None]) 
 
 
 def _append(kind: str, name: str, field: str, entry: Object, row: FlatRow) -> Change:
-    edit = _edit(kind, name, "", lambda item: item["spec"].setdefault(field, []).append(entry))
+    edit = edited(kind, name, "", lambda item: item["spec"].setdefault(field, []).append(entry))
     parts = [edit, added_rows([row])]
-    return _together(f"{kind} {name}: add {entry} to {field}", parts, f"{kind} {name}", _ENTRIES[field])
+    return together(f"{kind} {name}: add {entry} to {field}", parts, f"{kind} {name}", _ENTRIES[field])
 
 
 def _subnet_acl(draw: Draw) -> Change:
@@ -89,16 +83,14 @@ def _target_port(draw: Draw) -> Change:
     number = draw.number(8001, 8079)
     service = replace(draw.service, ports=(replace(draw.service.ports[0], target=number),))
     parts = _service_parts(service)
-    return _together(
-        f"Service {service.name}: targetPort {number}", parts, str(number), "target.?Port|listen"
-    )
+    return together(f"Service {service.name}: targetPort {number}", parts, str(number), "target.?Port|listen")
 
 
 def _ready_endpoints(draw: Draw) -> Change:
     ready = tuple(draw.random.sample(draw.service.backends, draw.number(0, 1)))
     service = replace(draw.service, backends=ready)
     text = f"Service {service.name}: the ready endpoints are {ready}"
-    return _together(text, _service_parts(service), service.name, "no (ready )?endpoint|ready")
+    return together(text, _service_parts(service), service.name, "no (ready )?endpoint|ready")
 
 
 def _service_parts(service: Service) -> list[Change]:
@@ -115,9 +107,9 @@ def _service_parts(service: Service) -> list[Change]:
             is_ready = f"{service.namespace}/{each['targetRef']['name']}" in service.backends
             each["conditions"] |= {"ready": is_ready, "serving": is_ready}
 
-    parts, commands = [_edit("Service", service.name, service.namespace, edit_service)], []
+    parts, commands = [edited("Service", service.name, service.namespace, edit_service)], []
     for index, family in enumerate(("IPv4", "IPv6")):
-        parts.append(_edit("EndpointSlice", slice_name(service.name, family), service.namespace, edit_slice))
+        parts.append(edited("EndpointSlice", slice_name(service.name, family), service.namespace, edit_slice))
         vip = endpoint(service.ips[index], port.port)
         backends = ",".join(endpoint(pod(key).ips[index], port.target) for key in service.backends)
         commands.append(
@@ -132,8 +124,10 @@ def _service_parts(service: Service) -> list[Change]:
 def _metadata(draw: Draw) -> Change:
     kind, name, namespace = draw.one(("Pod", draw.pod.name, draw.pod.namespace), ("Node", draw.node.name, ""))
     field, team = draw.one("labels", "annotations"), f"team{draw.number(1, 99)}"
-    edit = _edit(kind, name, namespace, lambda item: item["metadata"].setdefault(field, {}).update(team=team))
-    return _together(f"{kind} {name}: add team={team} to {field}", [edit], team)
+    edit = edited(
+        kind, name, namespace, lambda item: item["metadata"].setdefault(field, {}).update(team=team)
+    )
+    return together(f"{kind} {name}: add team={team} to {field}", [edit], team)
 
 
 OBJECTS = (

@@ -1,4 +1,4 @@
-"""Generate a state of the lab, and compare ``ko-tui trace`` with a real connection in it."""
+"""Apply a state to the lab, and compare ``ko-tui trace`` with a real connection in it."""
 
 from __future__ import annotations
 
@@ -7,124 +7,101 @@ import io
 import json
 import os
 import tempfile
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from random import Random
-from typing import Any, Literal
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import cache, partial
 from unittest import mock
 
 from ko_tui.cli.entry import main
-from tests.support.generated_faults import databases, kernels, objects, switches
-from tests.support.generated_faults.change import Change, Draw
-from tests.support.generated_faults.connections import Connection, random_connection, works
+from tests.support.generated_faults.change import Change
+from tests.support.generated_faults.connections import Connection, works
+from tests.support.generated_faults.grades import WRONG, Answer, Claim, Grade, Truth, grade_answer, read_claim
+from tests.support.generated_faults.scenarios import State
 from tests.support.lab.kernel.host import KernelLab
 from tests.support.lab.places import LabFailed
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
 
-# With their weights, and in the order of application: a change may wait for daemons that a later one pauses.
-_LAYERS = (
-    (3, objects.OBJECTS),
-    (4, databases.NORTHBOUND),
-    (2, switches.TUNNELS),
-    (1, databases.SOUTHBOUND),
-    (3, switches.OPENFLOW),
-    (4, kernels.NODE),
-    (5, kernels.POD),
-)
-_ELSEWHERE = 0.1  # the share of changes that aim at another connection
-_SHORT, _PATIENT = (0.1, 0.3), (0.1, 0.3, 1.5, 3.0)  # seconds for each attempt to connect
-
-Grade = Literal["right", "false delivered", "false alarm", "unknown", "not named"]
-
-
-@dataclass(frozen=True)
-class State:
-    number: int
-    connection: Connection
-    changes: tuple[Change, ...]
-
-
-@dataclass(frozen=True)
-class Answer:
-    """The exit status and the JSON of a trace."""
-
-    status: int
-    document: dict[str, Any]
-
-    @property
-    def explanation(self) -> str:
-        """The verdict and its causes; not the path, the notes or the advice, which name many things."""
-        parts = [self.document.get(key) for key in ("headline", "cause", "decided", "endpoints")]
-        parts.append(self.document.get("answer", {}).get("why"))
-        for finding in self.document.get("findings", ()):
-            if finding.get("verdict") or finding["severity"] in ("critical", "warning"):
-                parts += [finding.get(key) for key in ("title", "evidence", "object", "cause")]
-        return "\n".join(str(part) for part in parts if part)
+_SHORT, _PATIENT = (0.15, 0.5), (0.15, 0.5, 1.5, 3.0)  # seconds for each attempt to connect
+Changes = tuple[Change, ...]
 
 
 @dataclass(frozen=True)
 class Result:
-    """``state`` has only the changes that the lab accepted."""
+    """One trace in one state. ``skipped`` has the changes that the lab refused."""
 
-    state: State
-    works: bool
+    number: int
+    description: str
+    skipped: tuple[str, ...]
+    truth: Truth
+    is_probe: bool
+    must_be_definite: bool
     answer: Answer
-    is_named: bool
+    grade: Grade
 
     @property
-    def is_ovn_only(self) -> bool:
-        """Whether a yes covers only OVN, although both ends are in the cluster."""
-        is_partial = self.answer.status == 0 and self.answer.document.get("scope") == "ovn"
-        return is_partial and self.state.connection.is_inside
+    def claim(self) -> Claim:
+        return read_claim(self.answer.document)
 
     @property
-    def is_broken(self) -> bool:
-        """Whether the changes broke the connection."""
-        return self.state.connection.is_allowed and not self.works
-
-    @property
-    def grade(self) -> Grade:
-        if self.answer.status not in (0, 1) or self.is_ovn_only:
-            return "unknown"
-        if self.answer.status == 0:
-            return "right" if self.works else "false delivered"
-        if self.works:
-            return "false alarm"
-        return "not named" if self.is_broken and not self.is_named else "right"
+    def is_miss(self) -> bool:
+        return self.grade in WRONG or (self.grade != "right" and self.must_be_definite)
 
     def __str__(self) -> str:
-        connection, document = self.state.connection, self.answer.document
-        real = "works" if self.works else "fails"
         lines = [
-            f"{self.state.number} {self.grade.upper()}: {' '.join(connection.words)} ({connection.kind}) {real}",
-            *(change.text for change in self.state.changes),
-            f"exit {self.answer.status}, scope {document.get('scope')}: {document.get('headline')}",
+            f"{self.number} {self.grade.upper()}{' with --probe' if self.is_probe else ''}: {self.description}",
+            *(f"not applied: {text}" for text in self.skipped),
+            f"really {'works' if self.truth.works else 'fails'}; exit {self.answer.status}: {self.claim.headline}",
         ]
         return "\n    ".join(lines)
 
 
-def generate(seed: int, number: int) -> State:
-    """Return a state. It does not depend on the states before it."""
-    random = Random(f"{seed}/{number}")
-    connection = random_connection(random)
-    layers = random.choices(_LAYERS, [weight for weight, _ in _LAYERS], k=random.randint(1, 2))
-    changes = []
-    for _, generators in sorted(layers, key=_LAYERS.index):
-        near = random_connection(random) if random.random() < _ELSEWHERE else connection
-        changes.append(random.choice(generators)(Draw(random, near)))
-    return State(number, connection, tuple(changes))
+def judge(lab: RunningLab, state: State, *, probe: bool = True) -> list[Result]:
+    """Return the results without and with ``--probe``; a client outside the cluster has only the first.
 
-
-def judge(lab: RunningLab, state: State) -> Result:
-    """Apply a state, trace its connection, and undo it. Raises LabFailed unless the lab is healthy before."""
+    Raises LabFailed unless the connection is healthy before the changes, and again after they are undone.
+    """
     connection = state.connection
-    require_health(lab, connection)
-    with _applied(lab, connection, state.changes) as changes:
-        is_working, answer = _observe(lab, connection)
-    named = [each for each in changes if each.is_named_in(answer.explanation)]
-    is_named = not is_working and answer.status == 1 and _has_cause(lab, connection, named, changes)
-    return Result(State(state.number, connection, changes), is_working, answer, is_named)
+    with contextlib.ExitStack() as undo:
+        for change in state.setup:
+            change.apply(lab, undo)
+        require_health(lab, connection)
+        with _applied(lab, connection, state.changes) as changes:
+            is_working, answers = _observe(
+                lab, connection, probe=probe and connection.client.node is not None
+            )
+        skipped = tuple(change.text for change in state.changes if change not in changes)
+        results = list(_graded(lab, replace(state, changes=changes), skipped, answers, is_working=is_working))
+        require_health(lab, connection)
+    return results
+
+
+def _graded(
+    lab: RunningLab, state: State, skipped: tuple[str, ...], answers: Sequence[Answer], *, is_working: bool
+) -> Iterator[Result]:
+    connection = state.connection
+    works_with = cache(partial(_works_with, lab, connection))
+    changes = tuple(change for change in state.changes if change.layer != "refusal")
+    inner = tuple(change for change in changes if change.layer != "wire")
+    is_broken = connection.is_allowed and not is_working
+    truth = Truth(
+        is_working,
+        is_broken,
+        is_wire_loss=is_broken and inner != changes and works_with(inner),
+        is_usual=state.is_readable and not state.changes,
+        is_inside=all(end.node for end in connection.ends),
+        is_refused="refusal" in state.layers,
+    )
+    texts = (change.text for change in (*state.setup, *state.changes))
+    description = "\n    ".join((f"{' '.join(connection.words)} ({connection.kind})", *texts))
+    for is_probe, answer in zip((False, True), answers, strict=False):
+        claim = read_claim(answer.document)
+        places = claim.loss_places if is_probe else ""
+        named = tuple(each for each in changes if each.is_named_in(claim.explanation) or each.is_at(places))
+        is_named = is_broken and answer.status == 1 and _has_cause(works_with, named, changes)
+        grade = grade_answer(answer, truth, is_probe=is_probe, is_named=is_named)
+        must_be_definite = not truth.is_refused if is_probe else state.is_readable
+        yield Result(state.number, description, skipped, truth, is_probe, must_be_definite, answer, grade)
 
 
 def require_health(lab: RunningLab, connection: Connection) -> None:
@@ -165,27 +142,30 @@ def _flush_caches(lab: RunningLab, connection: Connection) -> None:
             lab.shell(end.place, "ip neigh flush all")
 
 
-def _observe(lab: RunningLab, connection: Connection) -> tuple[bool, Answer]:
-    """Return whether a connection works, and its trace. The real outcome is the same before and after the trace."""
+def _observe(lab: RunningLab, connection: Connection, *, probe: bool) -> tuple[bool, list[Answer]]:
+    """Return whether a connection works, and its traces. The real outcome is the same before and after them."""
     for timeouts in (_SHORT, _PATIENT):
         before = works(lab.cluster, connection, *timeouts)
-        answer = run_json(lab, "trace", *connection.words)
-        if works(lab.cluster, connection, *(_PATIENT if answer.status == 0 else timeouts)) == before:
-            return before, answer
+        answers = [run_json(lab, "trace", *connection.words)]
+        if probe:
+            answers.append(run_json(lab, "trace", *connection.words, "--probe"))
+        may_work = before or answers[-1].status == 0
+        if works(lab.cluster, connection, *(_PATIENT if may_work else timeouts)) == before:
+            return before, answers
     raise LabFailed("the connection works only at times")
 
 
-def _has_cause(
-    lab: RunningLab, connection: Connection, named: list[Change], changes: Sequence[Change]
-) -> bool:
+def _works_with(lab: RunningLab, connection: Connection, changes: Changes) -> bool:
+    if not changes:
+        return connection.is_allowed
+    with _applied(lab, connection, changes):
+        return works(lab.cluster, connection, *_SHORT)
+
+
+def _has_cause(works_with: Callable[[Changes], bool], named: Changes, changes: Changes) -> bool:
     """Return whether the named changes matter: the connection works without them, or fails with them alone."""
-
-    def works_with(some: list[Change]) -> bool:
-        with _applied(lab, connection, some):
-            return works(lab.cluster, connection, *_SHORT)
-
-    others = [change for change in changes if change not in named]
-    return bool(named) and (not others or works_with(others) or not works_with(named))
+    others = tuple(change for change in changes if change not in named)
+    return bool(named) and (works_with(others) or not works_with(named))
 
 
 def run_json(lab: RunningLab | KernelLab, *words: str) -> Answer:

@@ -331,7 +331,7 @@ class Lab:
         return run(*self._prefix_of(place), "sh", "-euc", command, check=False, timeout=PATIENCE)
 
     def _prefix_of(self, place: str) -> list[str]:
-        if place in ("wire", "outside"):
+        if place in ("wire", "outside") or ("/" in place and (NETNS / self.netns(place)).exists()):
             return [
                 "nsenter",
                 f"--net={NETNS / self.netns('gateway' if place == 'outside' else place)}",

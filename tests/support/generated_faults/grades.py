@@ -1,0 +1,94 @@
+"""Grade the answer of a trace by what a real connection did."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, Literal
+
+Grade = Literal[
+    "right",
+    "not checked",  # where that is a valid answer
+    "not named",
+    "false delivered",
+    "false alarm",
+    "no wire row",
+    "healthy not checked",
+    "error",
+]
+WRONG: tuple[Grade, ...] = ("false delivered", "false alarm", "no wire row", "healthy not checked", "error")
+_STATUSES = {"delivered": 0, "allowed": 0, "blocked": 1, "fails": 1, "not_checked": 3}
+
+
+@dataclass(frozen=True)
+class Answer:
+    """The exit status and the JSON of a trace."""
+
+    status: int
+    document: dict[str, Any]
+
+    @property
+    def explanation(self) -> str:
+        return read_claim(self.document).explanation
+
+
+@dataclass(frozen=True)
+class Claim:
+    """``explanation`` has the verdict and its causes; not the path, the notes or the advice, which name many things."""
+
+    outcome: str
+    headline: str
+    explanation: str
+    loss_places: str
+    is_ovn_only: bool
+    has_wire_row: bool
+    has_attempt: bool
+
+
+def read_claim(document: dict[str, Any]) -> Claim:
+    """Return what the JSON of a trace states. Only this function depends on its shape."""
+    steps = document.get("steps", ())
+    places = [step["place"] for step in steps if step["kind"] == "drop"]
+    places += [f"OVN {end['stage']}" for end in document.get("outcomes", ()) if end["verdict"] == "dropped"]
+    parts = [document.get(key) for key in ("headline", "cause", "decided", "endpoints")]
+    parts.append(document.get("answer", {}).get("why"))
+    for finding in document.get("findings", ()):
+        if finding.get("verdict") or finding["severity"] in ("critical", "warning"):
+            parts += [finding.get(key) for key in ("title", "evidence", "object", "cause")]
+        if finding.get("verdict") == "dropped":
+            places.append(str(finding["facts"].get("place", "")))
+    return Claim(
+        outcome=document.get("outcome", ""),
+        headline=document["headline"],
+        explanation="\n".join(str(part) for part in parts if part),
+        loss_places="\n".join(places),
+        is_ovn_only=document.get("scope") == "ovn" and document.get("outcome") != "delivered",
+        has_wire_row=any(step.get("key") == "wire.not_tested" for step in steps),
+        has_attempt=bool(document.get("attempt")),
+    )
+
+
+@dataclass(frozen=True)
+class Truth:
+    works: bool
+    is_broken: bool = False  # by the changes, not by the lab's own policies
+    is_wire_loss: bool = False  # it works without the changes of the wire
+    is_usual: bool = False  # healthy, and within what ko-tui must read
+    is_inside: bool = True  # all ends are in the cluster
+    is_refused: bool = False  # some execs get 403
+
+
+def grade_answer(answer: Answer, truth: Truth, *, is_probe: bool, is_named: bool) -> Grade:
+    """Return the grade. ``is_named``: the answer has the cause of the loss or, with a probe, its place."""
+    claim = read_claim(answer.document)
+    if answer.status not in (0, 1, 3) or _STATUSES.get(claim.outcome, answer.status) != answer.status:
+        return "error"
+    is_partial_yes = answer.status == 0 and truth.works and truth.is_inside and claim.is_ovn_only
+    if answer.status == 3 or is_partial_yes:
+        return "healthy not checked" if truth.is_usual else "not checked"
+    if truth.works:
+        return "false alarm" if answer.status else "right"
+    if answer.status == 1:
+        return "not named" if truth.is_broken and not is_named else "right"
+    if truth.is_wire_loss and not is_probe:
+        return "right" if claim.has_wire_row else "no wire row"
+    return "false delivered"

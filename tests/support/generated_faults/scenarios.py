@@ -1,0 +1,155 @@
+"""Draw a state of the lab: a connection, a healthy setup, and changes that may break it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from random import Random
+
+from tests.support.generated_faults import (
+    databases,
+    extensions,
+    kernels,
+    nftables,
+    objects,
+    refusals,
+    switches,
+)
+from tests.support.generated_faults.change import Change, Draw
+from tests.support.generated_faults.connections import (
+    Connection,
+    random_connection,
+    to_large_service,
+    to_virtual_ip,
+)
+from tests.support.generated_faults.usual_nodes import FIREWALLS, STALE_PROXY, usual_nodes
+from tests.support.generated_faults.virtual_ips import VIRTUAL_IPS, virtual_ip
+
+# With their weights, and in the order of application: a change may wait for daemons that a later one pauses.
+# A layer without a weight is drawn only by its scenario.
+LAYERS = {
+    "virtual IP": (0, VIRTUAL_IPS),
+    "objects": (3, objects.OBJECTS),
+    "northbound": (4, databases.NORTHBOUND),
+    "tunnels": (2, switches.TUNNELS),
+    "southbound": (1, databases.SOUTHBOUND),
+    "OpenFlow": (3, switches.OPENFLOW),
+    "kube-proxy": (0, STALE_PROXY),
+    "node": (4, kernels.NODE),
+    "pod": (5, kernels.POD),
+    "extensions": (11, extensions.EXTENSIONS),
+    "ipset": (3, extensions.IPSETS),
+    "marks": (3, extensions.MARKS),
+    "nftables": (6, nftables.NFTABLES),
+    "wire": (2, nftables.WIRE),
+    "refusal": (0, refusals.REFUSALS),
+}
+_MAY_BE_UNCHECKED = {"virtual IP", "extensions", "ipset", "marks", "nftables", "wire", "refusal"}
+_KERNEL = ("node", "pod", "extensions", "ipset", "marks", "nftables")
+_ELSEWHERE = 0.1  # the share of changes that aim at another connection
+_MAX_ENDPOINTS = 20  # for a definite answer
+
+
+@dataclass(frozen=True)
+class State:
+    """With ``setup`` alone, the connection is healthy."""
+
+    connection: Connection
+    changes: tuple[Change, ...]
+    setup: tuple[Change, ...] = ()
+    number: int = 0
+
+    @property
+    def layers(self) -> set[str]:
+        return {change.layer for change in self.changes}
+
+    @property
+    def is_readable(self) -> bool:
+        """Whether a trace should be definite without a probe."""
+        return len(self.connection.servers) <= _MAX_ENDPOINTS and not self.layers & _MAY_BE_UNCHECKED
+
+
+def generate(seed: int, number: int, scenario: str = "") -> State:
+    """Return a state, by default of a random scenario. It does not depend on the states before it."""
+    random = Random(f"{seed}/{number}")
+    (drawn,) = random.choices(list(SCENARIOS), [weight for weight, _ in SCENARIOS.values()])
+    _, make = SCENARIOS[scenario or drawn]
+    return replace(make(random), number=number)
+
+
+def _change(random: Random, connection: Connection, layer: str) -> Change:
+    _, generators = LAYERS[layer]
+    return replace(random.choice(generators)(Draw(random, connection)), layer=layer)
+
+
+def _changes(
+    random: Random, connection: Connection, count: int, layers: Sequence[str] = tuple(LAYERS)
+) -> tuple[Change, ...]:
+    drawn = random.choices(layers, [LAYERS[layer][0] for layer in layers], k=count)
+    return tuple(
+        _change(random, random_connection(random) if random.random() < _ELSEWHERE else connection, layer)
+        for layer in sorted(drawn, key=list(LAYERS).index)
+    )
+
+
+def _connection(random: Random, is_wanted: Callable[[Connection], bool]) -> Connection:
+    return next(filter(is_wanted, iter(lambda: random_connection(random), None)))
+
+
+def _nodes(random: Random, mode: str = "") -> tuple[Change]:
+    return (usual_nodes(mode or random.choice(("iptables", "nftables")), random.choice(FIREWALLS)),)
+
+
+def _any_layer(random: Random) -> State:
+    connection = random_connection(random)
+    return State(connection, _changes(random, connection, random.randint(1, 2)))
+
+
+def _wire(random: Random) -> State:
+    connection = _connection(random, lambda each: len({end.node for end in each.ends if end.node}) > 1)
+    return State(connection, (_change(random, connection, "wire"),))
+
+
+def _refused_read(random: Random) -> State:
+    connection = random_connection(random)
+    changes = _changes(random, connection, 1, ("OpenFlow", *_KERNEL))
+    return State(connection, (*changes, _change(random, connection, "refusal")))
+
+
+def _healthy_nodes(random: Random) -> State:
+    connection = _connection(random, lambda each: each.uses_node_stack or random.random() < 0.15)
+    return State(connection, (), _nodes(random))
+
+
+def _changed_nodes(random: Random) -> State:
+    state = _healthy_nodes(random)
+    return replace(state, changes=_changes(random, state.connection, 1, _KERNEL))
+
+
+def _stale_proxy(random: Random) -> State:
+    connection = _connection(random, lambda each: each.uses_node_stack and each.service is not None)
+    return State(connection, (_change(random, connection, "kube-proxy"),), _nodes(random, "nftables"))
+
+
+def _large_service(random: Random) -> State:
+    connection = to_large_service(random)
+    changes = _changes(random, connection, random.choice((0, 1, 1, 1)), ("northbound", "OpenFlow", "pod"))
+    return State(connection, changes, _nodes(random) if connection.uses_node_stack else ())
+
+
+def _virtual_ip(random: Random) -> State:
+    connection = to_virtual_ip(random)
+    layer = random.choice(("virtual IP", "virtual IP", "pod"))
+    return State(connection, (_change(random, connection, layer),), (virtual_ip(connection),))
+
+
+SCENARIOS = {
+    "any-layer": (54, _any_layer),
+    "wire": (4, _wire),
+    "refused-read": (8, _refused_read),
+    "healthy-nodes": (12, _healthy_nodes),
+    "changed-nodes": (5, _changed_nodes),
+    "stale-proxy": (4, _stale_proxy),
+    "large-service": (8, _large_service),
+    "virtual-ip": (5, _virtual_ip),
+}
