@@ -65,6 +65,7 @@ def judge(lab: RunningLab, state: State, *, probe: bool = True) -> list[Result]:
     with contextlib.ExitStack() as undo:
         for change in state.setup:
             change.apply(lab, undo)
+            _flush_caches(lab, connection)
         require_health(lab, connection)
         with _applied(lab, connection, state.changes) as changes:
             is_working, answers = _observe(
