@@ -28,7 +28,7 @@ _MATCHES = (
     "meta mark set meta mark | 0x10 meta mark & 0x10 != 0",
     "meta pkttype <!=> broadcast",
     "meta skuid 1337",
-    "numgen inc mod 2 < 2",
+    "numgen inc mod 2 <= 1",
     "th sport <!=> 1024-65535",
     "@nh,0,4 <!=> 4",
 )

@@ -75,9 +75,8 @@ def _foreign_flow(draw: Draw) -> Change:
 
 def _lost_flows(draw: Draw) -> Change:
     node, table = draw.pod.node, draw.one(0, 65, draw.number(8, 50), draw.number(8, 50))
-    match = draw.one(
-        f"table={table}", f"table={table}", f"in_port={veth(draw.pod)}", f"dl_dst={draw.pod.mac}", ""
-    )
+    port = f"$(ovs-vsctl get Interface {veth(draw.pod)} ofport)"
+    match = draw.one(f"table={table}", f"table={table}", f"in_port={port}", f"dl_dst={draw.pod.mac}", "")
     save = f"file=$(mktemp); {_OFCTL} --no-stats --no-names dump-flows br-int {match} >$file; echo $file"
     undo = f"{_OFCTL} --bundle add-flows br-int SAVED; rm SAVED"
     return shell(node, f"{_OFCTL} del-flows br-int {match}", undo, node, "OpenFlow|flow", save=save)
