@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from tests.support.generated_faults.states import run_json
-
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -28,6 +26,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
+from tests.support.generated_faults.states import run_json
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import NETNS, run, script, until
 from tests.support.lab.row_loader import without_fallback_route
@@ -225,13 +224,14 @@ def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster,
 @pytest.mark.slow
 @pytest.mark.parametrize("line", [f"vpc2/tenant-a {OUTSIDE} icmp", f"{OUTSIDE} {EIP} tcp 8022"])
 def test_the_kernel_of_the_gateway_is_read(running_lab: RunningLab, gateway: str, line: str) -> None:
-    document = run_json(running_lab, "trace", line).document
+    with inside(NETNS / running_lab.cluster.netns("vpc2/tenant-b"), lambda: socket.create_server(("", 8080))):
+        document = run_json(running_lab, "trace", line).document
     assert document["outcome"] == "allowed", document["headline"]
     policy = ("ip", "netns", "exec", gateway, "iptables-legacy", "-P", "FORWARD")
     run(*policy, "DROP")
     document = run_json(running_lab, "trace", line).document
     run(*policy, "ACCEPT")
-    assert document["outcome"] == "fails"
+    assert document["reason"] == "kernel.firewall"
 
 
 @pytest.mark.slow

@@ -5,14 +5,19 @@ from __future__ import annotations
 import socket
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import PODS
 from tests.lab.test_connection import CLIENT, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
 from tests.support.faults.making import at
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
+from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import NETNS, inside
 
@@ -163,3 +168,22 @@ def test_open_ports_name_a_virtual_ip_as_not_checked(lab: RunningLab) -> None:
         answer = run_json(lab, "reach", SERVER, "--from", CLIENT)
     assert answer.status == 3
     assert {"addresses": ["10.16.0.200"]} in [finding["facts"] for finding in answer.document["findings"]]
+
+
+def test_openflow_is_read_on_both_nodes_of_an_underlay(lab: RunningLab) -> None:
+    metadata = {"name": "peer", "annotations": {"ovn.kubernetes.io/logical_switch": "vlan100"}}
+    spec = {
+        "nodeName": NODE,
+        "containers": [{"name": "app", "image": "app", "command": ["sleep", "infinity"]}],
+    }
+    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), mode="allow-write"))) as session:
+        session.source.create(
+            PODS, "default", {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+        )
+    until(lambda: lab.get("Pod", "peer", "default")["status"].get("phase") == "Running", "the pod")
+    until(lambda: lab.cluster.ping("default/peer", "192.168.100.10"), "a reply")
+    assert trace(lab, "default/underlay icmp", "default/peer")["outcome"] == "delivered"
+    ofctl = "kube-ovn-worker2: ovs-ofctl"
+    match = "table=0,icmp,icmp_type=8"
+    with changed(lab, f"{ofctl} add-flow br-int {match},actions=drop", f"{ofctl} del-flows br-int {match}"):
+        assert trace(lab, "default/underlay icmp", "default/peer")["reason"] == "node_differs"

@@ -175,6 +175,7 @@ class ExplainedTrace(Struct, frozen=True):
     endpoints: dict[str, str] = field(default_factory=dict)  # of a Service -> why it does not respond, or ""
     notes: list[str] = field(default_factory=list)  # warnings: random choice, other backend, partial, ...
     nodes: tuple[str, ...] = ()  # that the packet passes
+    is_underlay: bool = False  # a physical network connects these nodes, and not a tunnel
     next_steps: list[str] = field(default_factory=list)  # where to look now, by the packet's request
     version: str = ""  # the OVN release whose meanings were used
     target: str = ""  # the Kubernetes name or the address that the packet was bound for where it ended

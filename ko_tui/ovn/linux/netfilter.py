@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ko_tui.errors import ClusterError
+from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.linux.matches import match_statement
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -113,7 +115,7 @@ def _statement(kind: str, name: str, options: dict[str, str]) -> Statement:
 
 
 def translating_rule(rules: Sequence[NatRule], hook: str, packet: KernelPacket) -> NatRule | None:
-    """Return the rule that translates a packet; None for none. A rule with an unknown condition does not match."""
+    """Return the rule that translates a packet; None for none. Raises ClusterError if only an unknown one may."""
     lines = [_saved_form(rule) for rule in rules]
 
     def chain(name: str, _destination: str) -> Sequence[Rule]:
@@ -122,7 +124,11 @@ def translating_rule(rules: Sequence[NatRule], hook: str, packet: KernelPacket) 
     ways = Traversal(Context()).run(BaseChain(hook, chain), [Way(packet)])
     last = min(reversed(ways), key=lambda way: bool(way.doubt))
     found = rules[lines.index(last.rule.text)] if last.rule else None
-    return found if found and found.target in TRANSLATIONS else None
+    if found and found.target in TRANSLATIONS:
+        return found
+    if doubt := next((way.doubt for way in ways if way.doubt and way.target in TRANSLATIONS), ""):
+        raise ClusterError(tr("This rule cannot be evaluated: {rule}", rule=doubt))
+    return None
 
 
 def _saved_form(rule: NatRule) -> str:

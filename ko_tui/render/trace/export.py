@@ -84,7 +84,7 @@ def as_markdown(result: TraceResult, origin: str = "") -> str:
         *(f"- {_escape_markdown(note)}" for note in notes),
     ]
     lines += ["", _escape_markdown(origin)] if origin else []
-    lines += _fenced(_plain(picture(trace.hops, 120, nodes=trace.nodes)))
+    lines += _fenced(_plain(picture(trace.hops, 120, nodes=trace.nodes, is_underlay=trace.is_underlay)))
     for title, number in sections(trace):
         lines += ["", f"## {_escape_markdown(title)}"] if title else []
         stage = trace.stages[number]

@@ -28,7 +28,14 @@ _TONES: dict[str, Tone] = {
 _BRACKETS = {"switch": ("[", "]"), "router": ("(", ")")}
 
 
-def picture(hops: Sequence[Hop], width: int, *, boxes: bool = True, nodes: Sequence[str] = ()) -> list[Line]:
+def picture(
+    hops: Sequence[Hop],
+    width: int,
+    *,
+    boxes: bool = True,
+    nodes: Sequence[str] = (),
+    is_underlay: bool = False,
+) -> list[Line]:
     """Return the path in ``width`` cells: as boxes if they are wanted and fit, else as a chain of names.
 
     Below it are the ``nodes`` that the packet passes, and the notes of the hops.
@@ -36,14 +43,14 @@ def picture(hops: Sequence[Hop], width: int, *, boxes: bool = True, nodes: Seque
     if not hops:
         return []
     lines = _box_lines(hops, width) if boxes else []
-    return [*(lines or _chain_lines(hops, width)), *_node_lines(nodes), *_note_lines(hops)]
+    return [*(lines or _chain_lines(hops, width)), *_node_lines(nodes, is_underlay), *_note_lines(hops)]
 
 
 def path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
     """Return the path of a traced packet as a chain of names, for ``width`` cells."""
     ending = trace.resumed or trace
     hops = without_repeated_notes(ending.hops, trace.headline)
-    return picture(hops, width, boxes=False, nodes=ending.nodes)
+    return picture(hops, width, boxes=False, nodes=ending.nodes, is_underlay=ending.is_underlay)
 
 
 def without_repeated_notes(hops: Sequence[Hop], headline: str) -> list[Hop]:
@@ -115,11 +122,11 @@ def _shrink(sizes: Sequence[int], room: int, minimum: int) -> list[int]:
     return sizes
 
 
-def _node_lines(nodes: Sequence[str]) -> list[Line]:
+def _node_lines(nodes: Sequence[str], is_underlay: bool) -> list[Line]:
     if not any(nodes):
         return []
     signs = glyphs()
-    tunnel = f" {signs.line} {tr('tunnel')} {signs.line}{signs.head} "
+    tunnel = f" {signs.line} {tr('underlay') if is_underlay else tr('tunnel')} {signs.line}{signs.head} "
     return [[(f" {tr('on {nodes}', nodes=tunnel.join(map(one_line, nodes)))}", "dim")]]
 
 

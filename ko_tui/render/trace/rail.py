@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.i18n import plural, tr
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.labels import port_label
@@ -202,7 +202,7 @@ def _datapath(rail: Rail, index: int) -> tuple[Line, Piece]:
     stage = rail.stages[index]
     signs = glyphs()
     if rail.crosses_tunnel(index):
-        return [(signs.dashed, "accent"), *_datapath_title(stage)], _tunnel_note(stage)
+        return [(signs.dashed, "accent"), *_datapath_title(stage)], _tunnel_note(rail, index)
     return [(signs.tee, "dim"), *_datapath_title(stage)], ("", "")
 
 
@@ -216,11 +216,12 @@ def _pipeline(rail: Rail, index: int) -> tuple[Line, Piece]:
 
 
 def _tunnel(rail: Rail, index: int) -> tuple[Line, Piece]:
-    return [(f"{glyphs().dashed} {one_line(_tunnel_note(rail.stages[index])[0])}", "accent")], ("", "")
+    return [(f"{glyphs().dashed} {one_line(_tunnel_note(rail, index)[0])}", "accent")], ("", "")
 
 
-def _tunnel_note(stage: ExplainedStage) -> Piece:
-    return tr("tunnel to {node}", node=stage.node), "accent"
+def _tunnel_note(rail: Rail, index: int) -> Piece:
+    template = N_("underlay to {node}") if rail.trace.is_underlay else N_("tunnel to {node}")
+    return tr(template, node=rail.stages[index].node), "accent"
 
 
 def _copies(rail: Rail, _index: int) -> tuple[Line, Piece]:

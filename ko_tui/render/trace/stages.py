@@ -49,7 +49,12 @@ def trace_lines(trace: ExplainedTrace, width: int, *, everything: bool = False) 
     """Return the rail with a card for each stage, in ``width`` cells; with ``everything``, the stages in full."""
     if not everything:
         return section(tr("Stages"), verbose_rail_lines(make_rail(trace), width))
-    path = picture(without_repeated_notes(trace.hops, trace.headline), width, nodes=trace.nodes)
+    path = picture(
+        without_repeated_notes(trace.hops, trace.headline),
+        width,
+        nodes=trace.nodes,
+        is_underlay=trace.is_underlay,
+    )
     return [*section(tr("Path"), path), *section(tr("Stages"), _full_stage_list(trace))]
 
 

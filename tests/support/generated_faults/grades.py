@@ -61,8 +61,8 @@ def read_claim(document: dict[str, Any]) -> Claim:
         headline=document["headline"],
         explanation="\n".join(str(part) for part in parts if part),
         loss_places="\n".join(places),
-        is_ovn_only=document.get("scope") == "ovn" and document.get("outcome") != "delivered",
-        has_wire_row=any(step.get("key") == "wire.not_tested" for step in steps),
+        is_ovn_only=document.get("outcome") == "allowed",
+        has_wire_row=any((step["part"], step["kind"]) == ("wire", "untested") for step in steps),
         has_attempt=bool(document.get("attempt")),
     )
 

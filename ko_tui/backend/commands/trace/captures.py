@@ -56,7 +56,12 @@ def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding 
     point = path.points[gap.point]
     template = N_("Reply last seen at {place}.") if gap.direction == "reply" else N_("Last seen at {place}.")
     seen = tr(template, place=_describe(point)) if gap.total else ""
-    facts = {**loss.facts, "last_seen": {"kind": point.kind, "node": point.node, "name": point.name}}
+    has_left_node = point.kind == "tunnel" and point.is_entry == (gap.direction == "reply")
+    facts = {
+        "place": tr("between the nodes") if has_left_node else _describe(point),
+        **loss.facts,
+        "last_seen": {"kind": point.kind, "node": point.node, "name": point.name},
+    }
     return replace(
         loss, title=join(" ", filter(None, (seen, loss.title))), facts=facts, verdict=Verdict.DROPPED
     )

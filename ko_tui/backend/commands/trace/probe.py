@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from msgspec.structs import replace
 
@@ -15,9 +15,11 @@ from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.trace.attempts import TIMED_OUT, Prober, Response, describe_error
 from ko_tui.backend.commands.trace.captures import observed_loss, with_counts
 from ko_tui.backend.commands.trace.resolver import look_up
+from ko_tui.backend.model.facts.iptables import read_iptables
 from ko_tui.backend.model.finding import Finding, OnText
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.paths.connection.hosts import stack_of
 from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, UNCONFIRMED
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.real_packets import Attempt
@@ -26,8 +28,11 @@ from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import PathStep, StepKind
 from ko_tui.ovn.packet import Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
 
 ATTEMPTS_PER_ENDPOINT = 6  # an endpoint is then missed in less than 1 of 400 probes
+_PROXY_ACCEPTED = N_("A proxy, such as a sidecar, accepted the probe. Its own connection was not tested.")
+_ON_OWNER = regex(r"-m (owner|cgroup)|\b(skuid|skgid|cgroupv2|uidrange)\b")
 _KINDS: dict[Verdict | None, StepKind] = {Verdict.DELIVERED: "plain", Verdict.DROPPED: "drop"}
 
 
@@ -86,13 +91,15 @@ class _Probe:
 
     def run(self) -> TraceResult:
         self._send(self._first_count())
-        result = self._after_failure() if self._errors else self._after_success()
+        result = self._judge()
         times = [response.milliseconds for response in self._responses if not response.error]
         error = "".join(self._errors[:1])
         attempt = Attempt(len(self._responses), len(times), min(times, default=None), error, self._limits)
-        step = PathStep("probe", result.plan.client.display_key, self._summary())
+        is_only_evidence = result.works is False and _confirmed(self._result).works is not False
+        place = result.diagnosis.deciding.facts.get("place", "") if is_only_evidence else ""
+        step = PathStep("probe", place, self._summary(), "drop" if is_only_evidence else "plain")
         steps = [other for other in result.flows.steps_after if other.part != "wire" or self._is_silent]
-        flows = replace(result.flows, steps_before=[step, *result.flows.steps_before], steps_after=steps)
+        flows = replace(result.flows, steps_after=[*steps, step])
         notes = (warning_note("probe.limit", limit) for limit in self._limits if limit not in result.headline)
         return replace(result, flows=flows, attempt=attempt).with_later_notes(*notes)
 
@@ -126,16 +133,22 @@ class _Probe:
         text = tr(template, time=max(1, round(min(response.milliseconds for response in self._responses))))
         return text if count == 1 else tr("{text} (best of {count})", text=text, count=count)
 
+    def _judge(self) -> TraceResult:
+        """Return the trace with the verdict of the attempts, unless the application's connection may differ."""
+        result = self._result
+        if not self._errors and self._has_met_proxy():
+            self._limits.append(tr(_PROXY_ACCEPTED))
+            doubt = verdict_finding(
+                "probe.proxy", Verdict.UNKNOWN, tr(_PROXY_ACCEPTED), tr("Test it from inside the pod.")
+            )
+            return result if result.works is False else result.decided_by(doubt)
+        if read_or(False, self._depends_on_user):
+            self._limits.append(tr("The probe ran as root, but rules in the source depend on the user."))
+            return result
+        return self._after_failure() if self._errors else self._after_success()
+
     def _after_success(self) -> TraceResult:
         result = self._result
-        if doubt := next(self._doubts(), ""):
-            self._limits.append(doubt)
-            advice = tr("Test it from inside the pod.")
-            return (
-                result
-                if result.works is False
-                else result.decided_by(verdict_finding("probe.inconclusive", Verdict.UNKNOWN, doubt, advice))
-            )
         missed = self._missed_endpoints()
         if any(map(result.flows.endpoints.get, missed)) and result.whole.verdict is Verdict.PARTLY:
             return result
@@ -148,16 +161,26 @@ class _Probe:
             note("probe.differs", tr("Without the probe: {text}", text=result.headline))
         )
 
-    def _doubts(self) -> Iterator[str]:
-        """Yield why the application's own connection may fail although the probe succeeded."""
-        client = self._result.plan.client
-        may_be_local = client.kind == "node" or self._address in client.ips or self._is_own_endpoint()
+    def _has_met_proxy(self) -> bool:
+        result = self._result
+        client = result.plan.client
+        targets = (self._address, *(split_port(endpoint)[0] for endpoint in result.service_endpoints))
+        may_be_local = client.kind == "node" or not set(targets).isdisjoint(client.ips)
         is_local = any(response.result == "local" for response in self._responses)
-        if (is_local and not may_be_local) or any(step.part == "proxy" for step in self._result.flows.steps):
-            yield tr("A proxy, such as a sidecar, accepted the probe. Its own connection was not tested.")
+        return (is_local and not may_be_local) or any(step.part == "proxy" for step in result.flows.steps)
 
-    def _is_own_endpoint(self) -> bool:
-        return any(choice.is_sender for choice in self._result.choices)
+    def _depends_on_user(self) -> bool:
+        """Return whether the probe does not confirm the trace, and a rule on a socket's owner may be why."""
+        result = self._result
+        if result.works is (not self._errors) or result.plan.client.kind == "node":
+            return False
+        stack = stack_of(result.model, result.plan.client, result.plan.packet.family)
+        if stack is None:
+            return False
+        rule = str(result.diagnosis.of_packet.facts.get("rule", ""))
+        return any(
+            map(_ON_OWNER.search, (rule, stack.routing_rules(), read_iptables(stack.run, stack.family)))
+        )
 
     def _missed_endpoints(self) -> Sequence[str]:
         """Return the endpoints of a Service for which conntrack shows no attempt, and note that limit."""

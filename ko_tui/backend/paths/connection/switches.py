@@ -98,7 +98,7 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[TraceResult, DatapathTrace | 
             _check_reply_from_outside(walk, record)
     record.steps = [step for step in record.steps if step.kind != "plain"]
     if nodes and not record.has_ended_early:
-        text = plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes; tunnel ends OK")
+        text = plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes")
         record.steps.insert(0, PathStep("openflow", "", text))
     walk.record.insert(walk.steps_before, record)
     if _ends_on_first_node(walk, record):

@@ -192,8 +192,8 @@ def _failure_stands(predicted: TraceResult, walk: Walk) -> bool:
     )
     if (predicted.works is None or loses_all) and finding and finding.verdict is Verdict.DROPPED:
         return False
-    key = predicted.diagnosis.of_packet.key
-    return not (key in KERNEL_ROUTES and walk.record.is_whole)
+    is_up_to_kernels = predicted.diagnosis.of_packet.key in KERNEL_ROUTES or predicted.lost_reply
+    return not (is_up_to_kernels and walk.record.is_whole)
 
 
 def _real_trace(predicted: TraceResult, walk: Walk) -> TraceResult:

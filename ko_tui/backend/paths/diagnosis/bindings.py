@@ -179,7 +179,9 @@ def place_on_nodes(trace: TracedPacket, model: Model) -> ExplainedTrace:
         known_bindings(model).ports.get(_last_ports(trace)[0]) if nodes and _last_ports(trace) else None
     )
     copies = [names[uuid] for uuid in receiver.copied_to] if receiver is not None else []
-    return replace(flows, nodes=nodes, hops=_with_copies(flows.hops, copies))
+    is_underlay = bool(receiver and not receiver.type and known_bindings(model).localnet_of(receiver.name))
+    is_underlay &= len(trace.datapaths) == 1  # a router may use a tunnel to its gateway node
+    return replace(flows, nodes=nodes, is_underlay=is_underlay, hops=_with_copies(flows.hops, copies))
 
 
 def _with_copies(hops: list[Hop], nodes: Sequence[str]) -> list[Hop]:

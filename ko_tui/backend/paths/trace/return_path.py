@@ -164,7 +164,7 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
     ports = ", ".join(dict.fromkeys(outputs))
     family = request.plan.packet.family
     target = explained.last_packet.get(f"ip{family}.dst", "")
-    if target in sender.ips and not reply.parts[-1].traced.goes_to_physical_network:
+    if target in sender.ips and not (last.traced.goes_to_physical_network or last.traced.goes_to_nodes):
         return tr("it goes to {port}, which also has the address {address}", port=ports, address=target)
     source = explained.last_packet.get(f"ip{family}.src", "")
     return tr("it leaves via {port} with the source address {source}", port=ports, source=source)
