@@ -26,6 +26,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
+from tests.support.generated_faults.states import run_json
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import NETNS, run, script, until
 from tests.support.lab.row_loader import without_fallback_route
@@ -218,6 +219,24 @@ def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster,
     assert result.explained.headline.startswith(
         f"Sent out by NAT gateway kube-system/{GATEWAY} from the address {EIP}. Its rule has counted "
     )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("line", [f"vpc2/tenant-a {OUTSIDE} icmp", f"{OUTSIDE} {EIP} tcp 8022"])
+def test_the_kernel_of_the_gateway_is_read(running_lab: RunningLab, gateway: str, line: str) -> None:
+    with inside(NETNS / running_lab.cluster.netns("vpc2/tenant-b"), lambda: socket.create_server(("", 8080))):
+        document = run_json(running_lab, "trace", line).document
+    assert document["outcome"] == "allowed", document["headline"]
+    policy = ("ip", "netns", "exec", gateway, "iptables-legacy", "-P", "FORWARD")
+    run(*policy, "DROP")
+    document = run_json(running_lab, "trace", line).document
+    run(*policy, "ACCEPT")
+    assert document["reason"] == "kernel.firewall"
+
+
+@pytest.mark.slow
+def test_a_port_without_a_dnat_rule_fails(running_lab: RunningLab, gateway: str) -> None:
+    assert run_json(running_lab, "trace", OUTSIDE, EIP, "tcp", "82").document["outcome"] == "fails"
 
 
 @pytest.mark.slow

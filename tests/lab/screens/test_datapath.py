@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.render.flows.pipeline import flows_of
+from ko_tui.render.lines import plain
 from ko_tui.render.trace.export import FORMATS, export
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
@@ -47,7 +48,7 @@ def topics(driven: Driven) -> list[str]:
 @lab
 @drives(
     "trace.openflow",
-    "steps.unfold",
+    "stages.unfold",
 )
 async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: RunningLab) -> None:
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
@@ -66,10 +67,10 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         await driven.press("z")
         assert len(screen.stages.rows) == rows
         await driven.press("slash")
-        await driven.paste("OpenFlow kube-ovn-worker2")
+        await driven.paste("sent out of web-0")
         await driven.press("enter")
         assert screen.current_node() == "kube-ovn-worker2" and screen.current_lookup is None
-        assert re.search(r"(\d+) of \1 stages compared", driven.text())
+        assert re.search(r"(\d+) of \1 stages compared", plain(screen.trace_view.step_card()[1][0]))
         await driven.sees("Datapath actions", "sent out of web-0.default")
         await driven.press("F")
         assert not any(row.table for row in screen.stages.rows)
