@@ -9,7 +9,6 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.follow.arrival import arrived_count, find_doubt
 from ko_tui.backend.commands.follow.model import CapturePoint, Gap, PathCapture
-from ko_tui.backend.commands.follow.unchecked import has_failed_reads
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol, is_address
@@ -170,7 +169,7 @@ def _arrival_lines(path: PathCapture) -> list[Line]:
     arrived = tr("Packets to {target} arrive: {count} of {sent}.", target=target, count=count, sent=sent)
     replies = tr("Replies arrive.") if path.replies[path.watched[0]] else tr("No replies were seen.")
     unexpected = path.unexpected_delivery
-    if unexpected is None and not has_failed_reads(path):
+    if unexpected is None and not path.has_failed_reads:
         lines: list[Line] = [[(f" {glyphs().ok} {visible(arrived)} {replies}", "good")]]
     else:
         lines = text_lines(f"{arrived} {replies}", tone="warn", indent=f" {glyphs().warn} ")

@@ -67,7 +67,7 @@ CASES = (
         OUTSIDE,
         f"{NODE}: sysctl -w net.ipv4.ip_forward=0",
         f"{NODE}: sysctl -w net.ipv4.ip_forward=1",
-        node_problem="node.no_forwarding",
+        node_problem="kernel.no_forwarding",
     ),
     Case(
         "kernel.no_proxy_rule",

@@ -19,7 +19,7 @@ from tests.support.lab.topology import WORKER
 pytestmark = pytest.mark.lab
 FILES = {
     "cni.configuration": "/etc/cni/net.d",
-    "ipv4.ip_forward": "/proc/sys/net/ipv4/ip_forward",
+    "kernel.no_forwarding": "/proc/sys/net/ipv4/ip_forward",
     "ipv4.tcp_mtu_probing": "/proc/sys/net/ipv4/tcp_mtu_probing",
     "ipv4.tcp_tw_recycle": "/proc/sys/net/ipv4/tcp_tw_recycle",
     "checksum.errors": "/proc/net/snmp",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from types import SimpleNamespace
 from typing import Any
 
 from ko_tui.backend.access.cluster.cache import TtlCache
@@ -40,11 +41,12 @@ class Node(Cluster):
 
     live = False
     has_saved_databases = True
-    has_node_outputs = False  # its daemons are not checked
-    is_past = True  # nor are its objects
+    has_node_outputs = True
+    is_past = True  # its objects are not checked
 
     def __init__(self, printed: dict[str, str]) -> None:
         self.printed, self.cache = printed, TtlCache()
+        self.runner = SimpleNamespace(gather=lambda _reads: None)
 
     def ovs(self, node: str, **_: Any) -> PodRef:
         return PodRef("kube-system", node, "openvswitch")
@@ -66,6 +68,24 @@ class Node(Cluster):
     replica = select
 
 
+def routing(route: str, neighbours: str = "", enter: str = "") -> dict[str, str]:
+    """Return the outputs of a stack with these IPv4 routes and neighbours."""
+    return {
+        f"{enter}ip -4 rule show": "0: from all lookup local\n32766: from all lookup main",
+        f"{enter}ip -4 route show table all": route,
+        f"{enter}ip -4 neigh": neighbours,
+    }
+
+
+def kernels_of(cluster: Cluster, *stacks: tuple[str, ...], family: int = 4) -> KernelDrops:
+    """Return kernels whose counters were all 0. Each stack is the arguments of ``Stacks.add``."""
+    kernels = KernelDrops(cluster, family)
+    for name, *place in stacks:
+        kernels.stacks.add(name, *place)
+        kernels.growth.before[name] = {}
+    return kernels
+
+
 def loss_of(path: PathCapture, cluster: Cluster | None = None) -> Finding | None:
     cluster = cluster or Node({})
-    return find_loss(path, LossEvidence(cluster, DropReport(0.0), KernelDrops(cluster)))
+    return find_loss(path, LossEvidence(cluster, DropReport(0.0), KernelDrops(cluster, path.packet.family)))

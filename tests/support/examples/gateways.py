@@ -59,10 +59,11 @@ def _add_nat_gateway(cluster: ChangedCluster, *, is_ready: bool) -> None:
     )
     rule = {"spec": {"eip": "eip", "internalCIDR": "10.16.0.0/16"}, "status": status | {"ready": is_ready}}
     cluster.add_object("IptablesSnatRule", {"metadata": {"name": "out"}, **rule})
-    cluster.edit_output(NODE, "^cat .*forward", lambda _: "1")
     for pattern, name in (
         ("^ip addr show$", "addresses"),
-        ("show table all", "routes"),
+        ("^ip -4 route show table all", "route-4"),
+        ("^ip -4 rule", "rule-4"),
+        ("^ip -4 netconf", "netconf-4"),
         ("^iptables", "rules"),
     ):
         cluster.edit_output(NODE, pattern, partial(_recorded, f"gateways/{name}"))

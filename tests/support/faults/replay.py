@@ -14,6 +14,7 @@ from unittest import mock
 from ko_tui.backend.access import source as errors
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
     NODES,
@@ -42,12 +43,19 @@ class ReplayedSource:
 
     info = SourceInfo("live", "recording", namespace="default")
     silent_for = 0.0
+    runs_batches = False
 
     def __init__(self, recording: Recording) -> None:
         self.clock_ahead = recording.time - time.time()
         self.unrecorded: set[str] = set()
         self._responses = recording.responses
         self._calls = Counter[str]()
+        self._daemon_nodes = {
+            item.name: Pod(item).spec.node_name
+            for key, responses in self._responses.items()
+            for item in responses[0].objects
+            if key.startswith("list pods ") and item.name.startswith(("ovs-ovn", "kube-ovn-cni"))
+        }
 
     def list(self, resource: Resource, **options: Unpack[ListOptions]) -> Listing:
         objects = _checked(self._next(list_key(resource, options))).objects
@@ -80,12 +88,19 @@ class ReplayedSource:
         if key in self._responses:
             return key
         _, pod, command = key.split(" ", 2)
+        for neighbour in self._pods_on_host_network(pod):
+            if f"exec {neighbour} {command}" in self._responses:
+                return f"exec {neighbour} {command}"
         for other, responses in self._responses.items():
             is_same_query = pod.startswith("ovn-central") and other.endswith(f" {command}")
             lacks_nft = " nft " in key and " nft " in other and responses[0].error == "ProgramStartError"
             if is_same_query or lacks_nft or _TIMEOUT.sub("", other) == _TIMEOUT.sub("", key):
                 return other
         return key
+
+    def _pods_on_host_network(self, pod: str) -> Sequence[str]:
+        """Return ovs-ovn and kube-ovn-cni of the node, for one of these. Both read the same network stack."""
+        return [name for name, node in self._daemon_nodes.items() if node == self._daemon_nodes.get(pod)]
 
     def _next(self, key: str) -> Response:
         if key not in self._responses:

@@ -272,7 +272,7 @@ FAULTS = (
     ),
     Fault(
         "an older route of the node", "default/client node//kube-ovn-worker2 icmp", f"{WORKER2} ovn0",
-        "via another interface, br-phys",
+        "10.16.0.0/24 dev br-phys",
         [f"{WORKER2}: ip route add 10.16.0.0/24 dev br-phys"], [f"{WORKER2}: ip route del 10.16.0.0/24"],
         report="kubeovn/kube-ovn#2018",
     ),
@@ -426,7 +426,7 @@ FAULTS = (
     ),
     Fault(
         "routes by source in the receiver", "default/client default/web-0 tcp 8080", f"{WORKER2} default/web-0",
-        "no route to 10.16.0.10",
+        "unreachable default table 99",
         ["default/web-0: ip route add unreachable default table 99; ip rule add from 10.16.0.12 lookup 99"],
         ["default/web-0: ip rule del from 10.16.0.12 lookup 99; ip route flush table 99"],
     ),
@@ -494,7 +494,7 @@ FAULTS = (
         [f"default/client: {NFT.format('input', 'tcp sport 8080 drop')}"], [f"default/client: {NO_NFT}"],
     ),
     Fault(
-        "a blackhole route of the node", "default/client 172.18.0.1 icmp", f"{WORKER} ovn0", "no route to 172.18.0.1",
+        "a blackhole route of the node", "default/client 172.18.0.1 icmp", f"{WORKER} ovn0", "blackhole 172.18.0.1",
         [f"{WORKER}: sysctl -qw net.ipv4.ip_forward=1; ip route add blackhole 172.18.0.1"],
         [f"{WORKER}: sysctl -qw net.ipv4.ip_forward=0; ip route del blackhole 172.18.0.1"],
     ),

@@ -18,9 +18,7 @@ from ko_tui.backend.commands.follow.arrival import find_doubt
 from ko_tui.backend.commands.follow.capture_filter import capture_filter
 from ko_tui.backend.commands.follow.counts import count_packets
 from ko_tui.backend.commands.follow.evidence import LossEvidence, known_cause
-from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS, KernelCounter
-from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
 from ko_tui.backend.commands.follow.loss import find_loss
 from ko_tui.backend.commands.follow.model import CapturePoint, Gap, ObservedPacket, PathCapture, cause
 from ko_tui.backend.commands.follow.netns_checks import check_receiver_settings, check_silent_source
@@ -45,7 +43,18 @@ from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
-from tests.support.followed_paths import CLIENT, ECHO_REQUEST, RECEIVED, SENT, SERVER, Node, loss_of, way
+from tests.support.followed_paths import (
+    CLIENT,
+    ECHO_REQUEST,
+    RECEIVED,
+    SENT,
+    SERVER,
+    Node,
+    kernels_of,
+    loss_of,
+    routing,
+    way,
+)
 from tests.support.saved import open_model
 from tests.unit.network.questions import fail_commands, make
 
@@ -231,16 +240,12 @@ def test_a_rule_that_names_the_address_is_the_cause(
 def test_a_pod_that_sends_to_an_old_mac_address(session: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     row = replace(dropped("ovn-default ls_in_l2_unknown", 3, "metadata=0x1"), reason="unknown_mac")
     monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, [row]))
-    enter = "nsenter --net=/run/netns/c ip"
-    node = Node({
-        f"{enter} -j route get 10.16.0.12": '[{"dev": "eth0"}]',
-        f"{enter} -4 neigh": "10.16.0.12 dev eth0 lladdr 0a:00:00:00:00:77 REACHABLE",
-    })  # fmt: skip
-    client = Kernel("default/client", "a", node.ovs("a"), "/run/netns/c", "eth0")
+    entry = "10.16.0.12 dev eth0 lladdr 0a:00:00:00:00:77 REACHABLE"
+    node = Node(routing("default dev eth0", entry, "nsenter --net=c "))
     path = way(session, "default/client default/web-0", CLIENT, SENT)
     path.requests, path.replies, path.probe_packets = [{(n, n): 84 for n in range(3)}, {}], [{}, {}], 3
     lost = find_loss(
-        path, LossEvidence(node, DropReport(0.0), KernelDrops(node, kernels={client.name: client}))
+        path, LossEvidence(node, DropReport(0.0), kernels_of(node, (CLIENT.name, "a", "c", "eth0")))
     )
     assert lost is not None and "for 10.16.0.12 to the MAC address 0a:00:00:00:00:77" in lost.title
 
@@ -267,7 +272,7 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
 @pytest.mark.parametrize(
     ("here", "outside", "enter", "name"),
     [
-        (CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", ""), "", "a"),
+        (CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", ""), "", "node/a"),
         (
             CapturePoint("pod", "a", "vpc/gateway", "g"),
             CapturePoint("outside", "a", "vpc/gateway", "net1", "/run/netns/g"),
@@ -280,15 +285,10 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
 def test_the_next_hop_does_not_answer(
     session: Cluster, here: CapturePoint, outside: CapturePoint, enter: str, name: str
 ) -> None:
-    node = Node({
-        "cat /proc/sys/net/ipv4/ip_forward": "1",
-        f"{enter}ip -j route get 10.16.0.12": '[{"dst": "10.16.0.12", "gateway": "172.18.0.1", "dev": "eth0"}]',
-        f"{enter}ip -4 neigh": "172.18.0.10 dev eth0 lladdr 0a:00:00:00:00:01 STALE\n172.18.0.1 dev eth0 FAILED",
-    })  # fmt: skip
+    entries = "172.18.0.10 dev eth0 lladdr 0a:00:00:00:00:01 STALE\n172.18.0.1 dev eth0 FAILED"
+    node = Node(routing("default via 172.18.0.1 dev eth0", entries, enter))
     lost = found(way(session, "default/client default/web-0", CLIENT, here, outside), (3, 3, 0), node)
-    assert lost.title.startswith(
-        f"{name} sends packets to 172.18.0.1 via eth0, but 172.18.0.1 does not reply to ARP"
-    )
+    assert (lost.key, lost.facts["place"], lost.facts["address"]) == ("kernel.silent_hop", name, "172.18.0.1")
 
 
 def test_two_interfaces_of_a_node_have_the_same_logical_port(
@@ -304,31 +304,19 @@ def test_two_interfaces_of_a_node_have_the_same_logical_port(
 
 
 @pytest.mark.parametrize(
-    ("route", "neighbours", "said"),
+    ("route", "neighbours", "key"),
     [
-        ("RTNETLINK answers: Network is unreachable", "", "default/client has no route to 10.16.0.12."),
-        (
-            '[{"dev": "eth0"}]',
-            "10.16.0.12 dev eth0 FAILED",
-            "default/client sends packets to 10.16.0.12 via eth0, but 10.16.0.12 does not reply",
-        ),
-        ('[{"dev": "eth0"}]', "10.16.0.12 dev eth0 lladdr 0a:00:00:00:00:01 STALE", ""),
-        ('[{"dev": "net1"}]', "", "default/client sends packets to 10.16.0.12 via another interface, net1."),
+        ("", "", "kernel.no_route"),
+        ("default dev eth0", "10.16.0.12 dev eth0 FAILED", "kernel.silent_hop"),
+        ("default dev eth0", "10.16.0.12 dev eth0 lladdr 0a:00:00:00:00:01 STALE", None),
+        ("default dev net1", "", "kernel.wrong_route"),
     ],
-    ids=["no route", "no ARP reply", "idle", "another interface"],
 )
-def test_why_a_pod_sends_nothing(session: Cluster, route: str, neighbours: str, said: str) -> None:
-    class Pod(Node):
-        def run(self, pod: PodRef, argv: Sequence[str], **_: Any) -> CommandRun:
-            text = route if "route" in argv else neighbours
-            failed = text if "unreachable" in text else ""
-            return CommandRun(tuple(argv), pod, "" if failed else text, failed, exit_code=2 if failed else 0)
-
-    pod = Pod({})
-    client = Kernel("default/client", "a", pod.cni("a"), "/run/netns/c", "eth0")
-    kernels = KernelDrops(pod, kernels={client.name: client})
+def test_why_a_pod_sends_nothing(session: Cluster, route: str, neighbours: str, key: str | None) -> None:
+    pod = Node(routing(route, neighbours, "nsenter --net=c "))
+    kernels = kernels_of(pod, (CLIENT.name, "a", "c", "eth0"))
     why = check_silent_source(way(session, "default/client default/web-0", CLIENT, SERVER), kernels)
-    assert why.title.startswith(said) if why else not said
+    assert (why and why.key) == key
 
 
 def test_replies_to_an_old_mac_address() -> None:
@@ -353,10 +341,10 @@ def test_replies_to_an_old_mac_address() -> None:
 
 
 def test_a_node_that_does_not_forward_ipv6(session: Cluster) -> None:
-    node = Node({"cat /proc/sys/net/ipv6/conf/all/forwarding": "0"})
+    node = Node({"ip -6 netconf": "inet6 all forwarding off\ninet6 ovn0 forwarding on"})
     kernel, outside = CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", "")
     lost = found(way(session, "default/client fd00:10:16::c icmp", CLIENT, kernel, outside), (3, 3, 0), node)
-    assert lost.next_step == "On a: sysctl -w net.ipv6.conf.all.forwarding=1"
+    assert (lost.key, lost.facts["setting"]) == ("kernel.no_forwarding", "net.ipv6.conf.all.forwarding")
 
 
 @pytest.mark.parametrize("protocol", ["tcp", "udp", "icmp"])
@@ -376,7 +364,7 @@ def test_packets_without_identification_are_known_again(protocol: str) -> None:
 @pytest.mark.parametrize(("used", "is_full"), [("65536", True), ("65000", False)])
 def test_a_full_conntrack_table_of_the_kernel(session: Cluster, used: str, is_full: bool) -> None:
     files = "cat /proc/sys/net/netfilter/nf_conntrack_"
-    node = Node({f"{files}count": used, f"{files}max": "65536", "cat /proc/sys/net/ipv4/ip_forward": "1"})
+    node = Node({f"{files}count": used, f"{files}max": "65536"})
     kernel, outside = CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", "")
     lost = found(way(session, "default/client default/web-0", CLIENT, kernel, outside), (3, 3, 0), node)
     assert ("a drops new connections: its kernel tracks 65,536" in lost.title) is is_full
@@ -458,7 +446,7 @@ COUNTED = "TcpExt: SyncookiesSent IPReversePathFilter\nTcpExt: 0 {}\nTcp: MaxCon
 
 
 @pytest.mark.parametrize(("rises", "route", "why", "step"), [
-    ((3, 0), '[{"dev": "net1"}]', "w (rp_filter=1): its route to 10.16.0.10 uses net1", "conf.eth0.rp_filter=2"),
+    ((3, 0), '[{"dev": "net1"}]', "w (rp_filter): its route to 10.16.0.10 uses net1", "conf.eth0.rp_filter=2"),
     ((3, 0), "", "w (rp_filter): it has no route to 10.16.0.10", "Add a route"),
     ((0, 9), '[{"dev": "bond0"}]', "w: wrong checksum", "in a: ethtool -K bond0 tx off"),
     ((2, 2), "", "", ""),  # fewer than are lost
@@ -471,18 +459,17 @@ def test_the_counters_of_a_pods_kernel(
     node = Node({
         f"{enter}{' '.join(READ_COUNTERS)}": COUNTED.format(*(7 + rise for rise in rises)),
         f"{enter}ip -j route get 10.16.0.10": route,
-        f"{enter}cat /proc/sys/net/ipv4/conf/all/rp_filter /proc/sys/net/ipv4/conf/eth0/rp_filter": "0\n1\n",
         "ip -j route get 172.18.0.4": route,
         "ethtool -i bond0": "driver: bonding",
         "ethtool -k bond0": "rx-checksumming: on\ntx-checksumming: on",
     })  # fmt: skip
-    server = Kernel("w", "b", node.ovs("b"), "/run/netns/w", "eth0")
-    client = Kernel("c", "a", node.ovs("a"), "/run/netns/c", "eth0")
     before = {
         KernelCounter("protocol", name): 7 for name in ("TcpExt.IPReversePathFilter", "Tcp.InCsumErrors")
     }
-    kernels = {"w": server, "c": client, "a": Kernel("a", "a", node.ovs("a"))}
-    drops = KernelDrops(node, kernels=kernels, before={"w": before})
+    drops = kernels_of(
+        node, ("w", "b", "/run/netns/w", "eth0"), ("c", "a", "/run/netns/c", "eth0"), ("a", "a")
+    )
+    drops.growth.before["w"] = before
     found = drops.diagnose("w", 3, source="10.16.0.10", sender="c")
     assert found is None if not why else found is not None
     if found:
@@ -498,26 +485,9 @@ def test_only_a_firewall_rule_that_dropped_about_as_many(packets: int, named: st
         "iptables-nft-save -c -t mangle": "",
         "iptables-legacy-save -c": f"[{packets}:90] -A INPUT -p udp -j DROP\n[3:90] -A INPUT -j ACCEPT",
     })  # fmt: skip
-    drops = KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}, before={"b": {}})
+    drops = kernels_of(node, ("b", "b"))
     found = drops.diagnose("b", 3)
     assert named in found.title if found else not named
-
-
-@pytest.mark.parametrize(
-    ("rule", "named"),
-    [
-        ("ip daddr 10.16.0.12 drop", True),
-        ("ip saddr 10.16.0.0/24 tcp dport 8080 drop", True),
-        ("ip saddr 10.16.0.10 tcp dport 22 drop", False),  # another port
-        ("udp dport 8080 drop", False),
-        ("ct state invalid drop", False),  # names no end
-    ],
-)
-def test_a_rule_without_a_counter_must_name_the_packets(session: Cluster, rule: str, named: bool) -> None:
-    node = Node({"nft list tables": "table inet own", "nft list table inet own": f"\t\t{rule}\n"})
-    drops = KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}, before={"b": {}})
-    path = way(session, "default/client default/web-0 tcp 8080", CLIENT, SERVER)
-    assert drops.diagnose("b", 3, path=path) == (cause("nft_rule", name="b", rule=rule) if named else None)
 
 
 @pytest.mark.parametrize(
@@ -525,23 +495,21 @@ def test_a_rule_without_a_counter_must_name_the_packets(session: Cluster, rule: 
     [("10.16.0.12", "ipv4.icmp_echo_ignore_all"), ("fd00:10:16::c", "ipv6.icmp.echo_ignore_all")],
 )
 def test_a_pod_that_ignores_pings(session: Cluster, address: str, name: str) -> None:
-    packet = way(session, f"default/client {address} icmp", CLIENT).result.plan.packet
+    path = way(session, f"default/client {address} icmp", CLIENT)
     node = Node({f"nsenter --net=w cat /proc/sys/net/{name.replace('.', '/')}": "1\n"})
-    pod = Kernel("w", "b", node.ovs("b"), "w")
-    found = check_receiver_settings(KernelDrops(node, kernels={"w": pod}), "w", packet)
-    assert found == cause("ignores_pings", name="w", setting=f"net.{name}")
+    stacks = kernels_of(node, ("w", "b", "w"), family=path.packet.family).stacks
+    found = check_receiver_settings(stacks, "w", path)
+    assert found and (found.key, found.facts["setting"]) == ("kernel.ignores_pings", f"net.{name}")
 
 
 @pytest.mark.parametrize(("address", "named"), [("10.16.0.99", True), ("10.16.0.12", False)])
 def test_a_node_that_translates_the_address_itself(session: Cluster, address: str, named: bool) -> None:
     """As kube-proxy lets it."""
-    packet = way(session, "default/client default/web-0 tcp 8080", CLIENT).result.plan.packet
+    path = way(session, "default/client default/web-0 tcp 8080", CLIENT)
     first = "src=10.16.0.10 dst=10.16.0.12"
     tracked = f"tcp 6 82 SYN_SENT {first} sport=9 dport=8080 [UNREPLIED] src={address} dst=10.16.0.10 sport=80 dport=9"
     node = Node({f"grep -m 20 {first} .*dport=8080  /proc/net/nf_conntrack": tracked})
-    found = check_receiver_settings(
-        KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}), "b", packet
-    )
+    found = check_receiver_settings(kernels_of(node, ("b", "b")).stacks, "b", path)
     assert found == (cause("translated", name="b", endpoint=f"{address}:80") if named else None)
 
 
@@ -550,12 +518,11 @@ def test_a_pod_that_sends_larger_packets_than_its_node_takes(mtu: int, lost: int
     printed = "  eth0:  14 1 0 0 0 0 0 0  14 1 0 {} 0 0 0 0"
     node = Node({
         f"nsenter --net=c {' '.join(READ_COUNTERS)}": printed.format(lost),
-        "nsenter --net=c ip link show": f"2: eth0@if9: <UP> mtu {mtu} qdisc noqueue",
+        "nsenter --net=c ip addr show": f"2: eth0@if9: <UP> mtu {mtu} qdisc noqueue",
     })  # fmt: skip
-    client = Kernel("c", "a", node.ovs("a"), "c", "eth0")
-    found = KernelDrops(
-        node, kernels={"c": client}, before={"c": {KernelCounter("tx_dropped", interface="eth0"): 2}}
-    ).check_pod_mtu("c", 1400)
+    kernels = kernels_of(node, ("c", "a", "c", "eth0"))
+    kernels.growth.before["c"] = {KernelCounter("tx_dropped", interface="eth0"): 2}
+    found = kernels.check_pod_mtu("c", 1400)
     assert (found is not None) == (mtu > 1400 and lost > 2)
 
 

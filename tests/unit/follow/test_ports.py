@@ -11,8 +11,6 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.counters import DropReport
 from ko_tui.backend.commands.follow.evidence import LossEvidence
-from ko_tui.backend.commands.follow.kernel import Kernel
-from ko_tui.backend.commands.follow.kernel_counters import read_kernel_counters
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
 from ko_tui.backend.commands.follow.model import CapturePoint, Leg
 from ko_tui.backend.commands.follow.ports import (
@@ -23,7 +21,7 @@ from ko_tui.backend.commands.follow.ports import (
 )
 from ko_tui.backend.model.facts.routes import Link, parse_links
 from tests.support.folders import FIXTURES
-from tests.support.followed_paths import Node, way
+from tests.support.followed_paths import Node, kernels_of, way
 from tests.support.saved import open_model
 
 FOLDER = FIXTURES / "tc"
@@ -43,8 +41,8 @@ def evidence_of(
     qdiscs, ingress, egress = re.split(r"# \w+\n", (FOLDER / f"{fixture}.txt").read_text())
     earlier = re.sub(r"dropped [1-9]\d*", f"dropped {dropped_before}", qdiscs)
     node = Node({"tc -s qdisc show": earlier})
-    kernel = Kernel("a", "a", node.ovs("a"))
-    kernels = KernelDrops(node, kernels={"a": kernel}, before={"a": read_kernel_counters(node, kernel, 4)})
+    kernels = KernelDrops(node)
+    kernels.growth.start([CapturePoint("node", "a", "")])
     node.printed = {
         "tc -s qdisc show": qdiscs,
         "tc -s filter show dev v1 ingress": ingress,
@@ -117,15 +115,15 @@ def test_only_plain_packets_exceed_the_mtu_of_a_port(
 
 
 @pytest.mark.parametrize(
-    ("flags", "key"),
+    ("flags", "interface"),
     [
-        ("NO-CARRIER,BROADCAST,MULTICAST,UP", "follow.pod_link_down"),
-        ("BROADCAST,MULTICAST", "follow.port_down"),
+        ("NO-CARRIER,BROADCAST,MULTICAST,UP", "eth0"),
+        ("BROADCAST,MULTICAST", "v2"),
     ],
 )
-def test_which_end_of_a_veth_is_down(flags: str, key: str) -> None:
+def test_which_end_of_a_veth_is_down(flags: str, interface: str) -> None:
     node = Node({})
     (link,) = parse_links(f"5: v2@if2: <{flags}> mtu 1500 qdisc noqueue master ovs-system state DOWN")
-    kernels = KernelDrops(node, kernels={V2.name: Kernel(V2.name, "a", node.ovs("a"), "n", "eth0")})
+    kernels = kernels_of(node, (V2.name, "a", "n", "eth0"))
     finding = check_link(V2, LossEvidence(node, DropReport(0.0), kernels, links={("a", "v2"): link}))
-    assert finding is not None and finding.key == key
+    assert finding is not None and (finding.key, finding.facts["interface"]) == ("port.down", interface)

@@ -118,7 +118,8 @@ def points_of(node: str) -> dict[str, CapturePoint | None]:
 def followed(trace: TraceResult, case: str, failing: str = "") -> PathCapture:
     """Return the path of a recorded case. ``failing`` is a read that fails, as "NODE: COMMAND"."""
     cluster = RecordedNodes(case, failing)
-    kernels = KernelDrops.read(cluster, [CapturePoint("node", node, "") for node in PODS], 4)
+    kernels = KernelDrops(cluster)
+    kernels.growth.start([CapturePoint("node", node, "") for node in PODS])
     interfaces = {}
     for node in PODS:
         links = parse_links(cluster.run(cluster.ovs(node), ("ip", "link", "show")).stdout)
@@ -137,30 +138,50 @@ def followed(trace: TraceResult, case: str, failing: str = "") -> PathCapture:
 
 # The case, the last place that saw the packets, the cause, and some of its facts.
 FAULTS: list[tuple[str, str, str, dict[str, object]]] = [
-    ("device-down", "b tunnel", "tunnel_device_down", {"node": "b"}),
-    ("device-missing", "b tunnel", "tunnel_device_missing", {"node": "b"}),
-    ("device-mtu", "a pod", "tunnel_device_mtu", {"mtu": 1300}),
-    ("device-queue", "a pod", "nic_queue", {"interface": GENEVE, "kind": "netem"}),
-    ("device-filter", "b tunnel_device", "tc_filter", {"interface": GENEVE, "direction": "ingress"}),
-    ("blackhole", "a tunnel_device", "tunnel_route_rejects", {"route": "blackhole 172.18.0.4"}),
-    ("rule-for-replies", "b tunnel_device", "tunnel_rule_rejects", {"node": "b", "priority": "100"}),
-    ("nic-down", "a tunnel_device", "nic_down", {"node": "a", "interface": "eth0"}),
-    ("no-carrier", "a tunnel_device", "nic_no_carrier", {"node": "b"}),
-    ("detour", "a tunnel_device", "tunnel_detour", {"way": "via 172.18.0.77 dev eth0"}),
-    ("wrong-mac", "a tunnel", "tunnel_mac", {"mac": "02:00:00:00:00:99", "own": "02:00:00:00:00:04"}),
-    ("xfrm-block", "a tunnel_device", "xfrm_block", {"node": "a", "direction": "out"}),
-    ("ipsec-sender-only", "a tunnel_device", "ipsec_one_side", {"node": "a"}),
-    ("ipsec-receiver-only", "b tunnel", "ipsec_required", {"node": "b"}),
-    ("esp-blocked", "a tunnel_device", "ipsec_tunnel", {"here": "a", "there": "b"}),
-    ("ingress-filter", "b tunnel", "tc_filter", {"name": "b", "interface": "eth0", "direction": "ingress"}),
-    ("egress-filter-for-replies", "b tunnel_device", "tc_filter", {"name": "b", "direction": "egress"}),
-    ("nic-queue", "a tunnel_device", "nic_queue", {"interface": "eth0"}),
-    ("receiver-mtu", "a tunnel", "nic_mtu", {"node": "b", "mtu": 1400}),
-    ("network-mtu", "a tunnel", "tunnel_large", {"size": 1458}),
-    ("network", "a tunnel", "tunnel", {"here": "a", "there": "b"}),
-    ("checksum", "b tunnel", "tunnel_checksum", {"node": "b"}),
-    ("stacked-queue", "a tunnel", "nic_queue", {"node": "a", "interface": "eth0"}),
-    ("stacked-rp-filter", "b tunnel", "reverse_path", {"mode": "1", "where": "bond0/7", "interface": "mg"}),
+    ("device-down", "b tunnel", "chassis.tunnel_device", {"node": "b"}),
+    ("device-missing", "b tunnel", "chassis.tunnel_device", {"node": "b"}),
+    ("device-mtu", "a pod", "follow.tunnel_device_mtu", {"mtu": 1300}),
+    ("device-queue", "a pod", "kernel.qdisc", {"interface": GENEVE, "kind": "netem"}),
+    ("device-filter", "b tunnel_device", "kernel.tc_filter", {"interface": GENEVE, "direction": "ingress"}),
+    ("blackhole", "a tunnel_device", "kernel.rejecting_route", {"route": "blackhole 172.18.0.4"}),
+    (
+        "rule-for-replies",
+        "b tunnel_device",
+        "kernel.rejecting_route",
+        {"place": "node/b", "route": "ip rule 100: from all to 172.18.0.3 ipproto udp dport 6081 prohibit"},
+    ),
+    ("nic-down", "a tunnel_device", "kernel.device_down", {"node": "a", "interface": "eth0"}),
+    ("no-carrier", "a tunnel_device", "kernel.device_down", {"node": "b"}),
+    ("detour", "a tunnel_device", "kernel.wrong_route", {"way": "via 172.18.0.77 dev eth0"}),
+    (
+        "wrong-mac",
+        "a tunnel",
+        "kernel.wrong_neighbour",
+        {"mac": "02:00:00:00:00:99", "own": "02:00:00:00:00:04"},
+    ),
+    ("xfrm-block", "a tunnel_device", "kernel.xfrm", {"node": "a", "direction": "out"}),
+    ("ipsec-sender-only", "a tunnel_device", "follow.ipsec_one_side", {"node": "a"}),
+    ("ipsec-receiver-only", "b tunnel", "follow.ipsec_required", {"node": "b"}),
+    ("esp-blocked", "a tunnel_device", "follow.ipsec_tunnel", {"here": "a", "there": "b"}),
+    (
+        "ingress-filter",
+        "b tunnel",
+        "kernel.tc_filter",
+        {"name": "b", "interface": "eth0", "direction": "ingress"},
+    ),
+    (
+        "egress-filter-for-replies",
+        "b tunnel_device",
+        "kernel.tc_filter",
+        {"name": "b", "direction": "egress"},
+    ),
+    ("nic-queue", "a tunnel_device", "kernel.qdisc", {"interface": "eth0"}),
+    ("receiver-mtu", "a tunnel", "mtu.ovn0", {"node": "b", "mtu": 1400}),
+    ("network-mtu", "a tunnel", "follow.tunnel_large", {"size": 1458}),
+    ("network", "a tunnel", "follow.tunnel", {"here": "a", "there": "b"}),
+    ("checksum", "b tunnel", "follow.tunnel_checksum", {"node": "b"}),
+    ("stacked-queue", "a tunnel", "kernel.qdisc", {"node": "a", "interface": "eth0"}),
+    ("stacked-rp-filter", "b tunnel", "kernel.reverse_path", {"where": "bond0/7", "interface": "mg"}),
 ]
 
 
@@ -171,21 +192,21 @@ def test_place_and_cause(
     path = followed(ping, case)
     assert path.loss is not None
     point = path.points[Gap.of(path.loss).point]
-    assert (f"{point.node} {point.kind}", path.loss.key) == (place, f"follow.{key}")
+    assert (f"{point.node} {point.kind}", path.loss.key) == (place, key)
     assert facts.items() <= path.loss.facts.items()
 
 
 @pytest.mark.parametrize(
     ("case", "failing", "key"),
     [
-        ("no-carrier", "b: ip -j addr show", "tunnel_neighbour"),
-        ("ingress-filter", "b: tc -s filter show dev eth0 ingress", "receiver_stack"),
-        ("xfrm-block", "a: ip xfrm policy", "sender_stack"),
+        ("no-carrier", "b: ip -j addr show", "kernel.silent_hop"),
+        ("ingress-filter", "b: tc -s filter show dev eth0 ingress", "follow.receiver_stack"),
+        ("xfrm-block", "a: ip xfrm policy", "follow.sender_stack"),
     ],
 )
 def test_a_failed_read_leaves_the_place(ping: TraceResult, case: str, failing: str, key: str) -> None:
     path = followed(ping, case, failing)
-    assert path.loss is not None and path.loss.key == f"follow.{key}"
+    assert path.loss is not None and path.loss.key == key
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
-from ko_tui.backend.network.nodes.kernel import NodeKernel, check_kernel
+from ko_tui.backend.network.nodes.kernel import NodeKernel, check_forwarding, check_kernel
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.backend.network.ports import binding, rows
 from ko_tui.backend.paths.reach.reachability import reach
@@ -246,6 +246,16 @@ def test_burst_of_log_lines_is_only_a_note(cluster: ChangedCluster) -> None:
     assert [problem.key for problem in check_logs(Model(cluster.session), NodeLogs(NODE, NODE))] == [
         "log.earlier"
     ]
+
+
+@pytest.mark.parametrize(("state", "settings"), [("on", []), ("off", ["net.ipv6.conf.all.forwarding=0"])])
+def test_forwarding_of_ipv6(cluster: ChangedCluster, state: str, settings: list[str]) -> None:
+    use_real_rules(cluster)
+    cluster.edit_output(
+        NODE, "-6 netconf", lambda _: f"inet6 all forwarding {state}\ninet6 ovn0 forwarding off"
+    )
+    problems = check_forwarding(Model(cluster.session), NodeKernel(NODE, NODE))
+    assert [problem.facts()["settings"] for problem in problems] == settings
 
 
 def test_rules_of_a_real_node_have_no_problem(cluster: ChangedCluster) -> None:

@@ -13,7 +13,6 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import ExecResult, NotInSnapshotError, PodRef
 from ko_tui.backend.model.checks import CheckResult, check_all
 from ko_tui.backend.model.facts.controller_flags import ControllerFlags
-from ko_tui.backend.model.facts.routes import interface_by_routes
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
@@ -46,9 +45,7 @@ class Gateway:
     def exec(self, pod: PodRef, argv: Sequence[str], **_: Any) -> ExecResult:
         if not self.is_saved or argv[0] == "nft":
             raise NotInSnapshotError("not saved")
-        if argv[0] == "cat":
-            return ExecResult(b"1\n", b"", 0, 0.0)
-        name = "routes" if "route" in argv else "addresses" if "addr" in argv else "rules"
+        name = "addresses" if "addr" in argv else f"{argv[2]}{argv[1]}" if argv[0] == "ip" else "rules"
         lines = (FOLDER / f"{name}.txt").read_text().splitlines(keepends=True)
         kept = (line for line in lines if not any(text in line for text in self.without))
         return ExecResult("".join(kept).encode(), b"", 0, 0.0)
@@ -133,7 +130,7 @@ def test_a_packet_passes_by_the_saved_state_of_the_pod() -> None:
     ("target", "interface"), [("10.0.1.3", "eth0"), ("8.8.8.8", "net1"), ("2001:db8::1", None)]
 )
 def test_the_interface_by_saved_routes(target: str, interface: str | None) -> None:
-    assert interface_by_routes((FOLDER / "routes.txt").read_text(), target) == interface
+    assert Gateway().passes(target).interface == interface
 
 
 def pending(errors: Sequence[str], objects: Any = OBJECTS, *, enabled: bool = True) -> list[Finding]:

@@ -22,7 +22,6 @@ from ko_tui.backend.commands.follow.probe import ProbePackets, first_probe_port,
 from ko_tui.backend.commands.follow.recorder import PacketRecorder
 from ko_tui.backend.commands.follow.sampling import SampleRate, choose_sample_rate
 from ko_tui.backend.commands.follow.segments import is_full_speed, is_stalled
-from ko_tui.backend.commands.follow.unchecked import collecting_unchecked
 from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.backend.model.packets.decode import RST
 from ko_tui.i18n import plural, tr
@@ -91,10 +90,11 @@ class CaptureRound:
                 capture.result()
         if self._overflowed:
             self.next_rate = choose_sample_rate(recorder.packets, self.rate)
-        with collecting_unchecked(self._paths[0].unread):
-            endpoints = tracked_endpoints(self._cluster, self._paths[0].result.plan)
-        for path in self._paths:
-            path.endpoint_by_client_port = endpoints
+        plan = self._paths[0].result.plan
+        with self._nodes.evidence.stacks.reading(plan.source.node):
+            endpoints = tracked_endpoints(self._cluster, plan)
+            for path in self._paths:
+                path.endpoint_by_client_port = endpoints
         self._count(self._end)
         return self._evaluate([path for path in self._paths if path.sent] or [self._paths[0]])
 
@@ -218,8 +218,7 @@ class CaptureRound:
             path.unwatched = self._nodes.unwatched
             path.is_full_speed = is_full_speed(path, recorder.packets)
             is_incomplete = self._cancel.cancelled or self.next_rate or recorder.has_dropped
-            with collecting_unchecked(path.unread):
-                path.loss = None if is_incomplete else find_loss(path, evidence)
+            path.loss = None if is_incomplete else find_loss(path, evidence)
         return paths
 
 

@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.follow.kernel import Kernel
+from ko_tui.backend.commands.follow.kernel_counters import read_now
 from ko_tui.backend.commands.follow.model import cause
+from ko_tui.backend.commands.follow.stacks import Stacks, switch_output
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
-from ko_tui.errors import KoError
 from ko_tui.ovn.output.conntrack import parse_connections
 from ko_tui.ovn.packet import with_port
 from ko_tui.util.regex import regex
@@ -33,21 +33,19 @@ def tracked_endpoints(cluster: Cluster, plan: TracePlan) -> dict[int, str]:
     """Return client port -> endpoint, for the source's open connections through a load balancer.
 
     They may lead to other endpoints than OVN would choose for a new connection. The sender itself is left out.
+    Raises ClusterError.
     """
     packet = plan.packet
-    if not plan.source.lsp or plan.destination.kind not in ("service", "address"):
+    if not (plan.source.lsp and plan.source.node) or plan.destination.kind not in ("service", "address"):
         return {}
-    try:
-        node = Kernel.of_node(cluster, plan.source.node)
-    except KoError:  # the node is then reported as not watched
-        return {}
+    node = plan.source.node
     zone = _zones_by_port(cluster, node).get(plan.source.lsp)
     if zone is None:
         return {}
-    output = node.read(cluster, "ovs-appctl", "--timeout=5", "dpctl/dump-conntrack", f"zone={zone}")
+    output = switch_output(cluster, node, "ovs-appctl", "--timeout=5", "dpctl/dump-conntrack", f"zone={zone}")
     service = (packet.protocol, packet.ip_dst, packet.dst_port)
     endpoints = {}
-    for connection in parse_connections(output or ""):
+    for connection in parse_connections(output):
         request = connection.original
         reply = connection.reply
         is_to_service = (connection.protocol, request.destination, request.destination_port) == service
@@ -56,33 +54,36 @@ def tracked_endpoints(cluster: Cluster, plan: TracePlan) -> dict[int, str]:
     return endpoints
 
 
-def check_conntrack_table(cluster: Cluster, node: str) -> Finding | None:
+def check_conntrack_table(stacks: Stacks, node: str) -> Finding | None:
     """Return a finding if the conntrack table of a node's kernel is full."""
-    kernel = Kernel.of_node(cluster, node)
 
     def read() -> list[_Usage]:
-        values = [kernel.sysctl(cluster, f"net.netfilter.nf_conntrack_{name}") for name in ("count", "max")]
-        used, limit = (int(value) if value and value.isdecimal() else 0 for value in values)
+        files = (f"/proc/sys/net/netfilter/nf_conntrack_{name}" for name in ("count", "max"))
+        values = (read_now(stacks.of_node(node), "cat", file).strip() for file in files)
+        used, limit = (int(value) if value.isdecimal() else 0 for value in values)
         return [_Usage(used, limit)]
 
-    full = next(_at_limit(read), None)
-    return cause("conntrack_full", node=node, used=full.used, limit=full.limit) if full else None
+    with stacks.reading(node):
+        if full := next(_at_limit(read), None):
+            return cause("conntrack_full", node=node, used=full.used, limit=full.limit)
+    return None
 
 
-def check_conntrack_zones(cluster: Cluster, node: str, result: TraceResult) -> Finding | None:
+def check_conntrack_zones(stacks: Stacks, node: str, result: TraceResult) -> Finding | None:
     """Return a finding if a conntrack zone that a traced packet may use is at its limit (ovs-dpctl(8))."""
-    kernel = Kernel.of_node(cluster, node)
+    cluster = stacks.cluster
 
     def read() -> list[_Usage]:
-        limits = kernel.read(cluster, "ovs-appctl", "--timeout=5", "dpctl/ct-get-limits") or ""
+        limits = switch_output(cluster, node, "ovs-appctl", "--timeout=5", "dpctl/ct-get-limits")
         return [_Usage(int(used), int(limit), zone) for zone, limit, used in _ZONE_LIMIT.findall(limits)]
 
-    for used, limit, zone in _at_limit(read):
-        port = next(
-            (port for port, number in _zones_by_port(cluster, kernel).items() if number == zone), zone
-        )
-        if not _is_port_of_other_pod(cluster, port, result):
-            return cause("zone_full", node=node, port=port, used=used, limit=limit)
+    with stacks.reading(node):
+        for used, limit, zone in _at_limit(read):
+            port = next(
+                (port for port, number in _zones_by_port(cluster, node).items() if number == zone), zone
+            )
+            if not _is_port_of_other_pod(cluster, port, result):
+                return cause("zone_full", node=node, port=port, used=used, limit=limit)
     return None
 
 
@@ -104,6 +105,6 @@ def _is_port_of_other_pod(cluster: Cluster, port: str, result: TraceResult) -> b
     return not is_on_path and any(endpoint.lsp == port for endpoint in cluster.inventory().endpoints)
 
 
-def _zones_by_port(cluster: Cluster, node: Kernel) -> dict[str, str]:
-    output = node.read(cluster, "ovn-appctl", "--timeout=5", "-t", "ovn-controller", "ct-zone-list")
-    return dict(_ZONE.findall(output or ""))
+def _zones_by_port(cluster: Cluster, node: str) -> dict[str, str]:
+    output = switch_output(cluster, node, "ovn-appctl", "--timeout=5", "-t", "ovn-controller", "ct-zone-list")
+    return dict(_ZONE.findall(output))

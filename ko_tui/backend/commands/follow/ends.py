@@ -8,8 +8,6 @@ from itertools import dropwhile
 from msgspec import Struct
 
 from ko_tui.backend.commands.follow.evidence import LossEvidence
-from ko_tui.backend.commands.follow.kernel import Kernel
-from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS, KernelCounter, parse_tx_dropped
 from ko_tui.backend.commands.follow.model import (
     ENOUGH,
     MIN_MTU,
@@ -24,7 +22,6 @@ from ko_tui.backend.commands.follow.ports import hook_into_switch
 from ko_tui.backend.commands.follow.qos import explain_tc_drops
 from ko_tui.backend.commands.follow.segments import STALLED_AFTER, capture_tolerance, repeated_data
 from ko_tui.backend.commands.follow.traffic_control import Direction, Hook, TcDrops, find_drops
-from ko_tui.backend.model.facts.routes import parse_links
 from ko_tui.backend.model.finding import Finding
 from ko_tui.ovn.packet import Protocol
 
@@ -107,12 +104,10 @@ def check_dropped_arp(source: CapturePoint, evidence: LossEvidence) -> Finding |
 
 def _own_hook(point: CapturePoint, direction: Direction, evidence: LossEvidence) -> Hook | None:
     """Return a hook of the interface inside a pod, or of ovn0."""
-    kernel = evidence.kernels.kernels.get(point.owner)
-    if kernel is None or point.kind not in ("pod", "node"):
+    if point.owner not in evidence.stacks or point.kind not in ("pod", "node"):
         return None
-    return Hook(
-        evidence.kernels, kernel.name, kernel.interface if kernel.netns else point.interface, direction
-    )
+    interface = evidence.stacks.interfaces[point.name] if point.kind == "pod" else point.interface
+    return Hook(evidence.kernels, point.owner, interface, direction)
 
 
 def _check_interface(end: PathEnd, evidence: LossEvidence) -> Finding | None:
@@ -189,37 +184,29 @@ def _would_show(end: PathEnd, drops: TcDrops) -> bool:
 def _check_veth_mtu(end: PathEnd, evidence: LossEvidence) -> Finding | None:
     """Return a loss if the two ends of a pod's veth have different MTUs, and it has dropped packets."""
     node_side = evidence.link(end.point)
-    kernel = evidence.kernels.kernels.get(end.point.name)
-    if node_side is None or kernel is None or not kernel.interface:
+    if node_side is None or not evidence.stacks.interfaces.get(end.point.name):
         return None
     if end.is_server:
         if end.path.packet.protocol is Protocol.ICMP and len(end.outgoing) >= len(end.incoming):
             return None
-        if finding := evidence.kernels.check_pod_mtu(kernel.name, node_side.mtu):
+        if finding := evidence.kernels.check_pod_mtu(end.point.name, node_side.mtu):
             return Gap().caused_by(finding)
-    return _check_receiving_mtu(end, kernel, node_side.mtu, evidence)
+    return _check_receiving_mtu(end, node_side.mtu, evidence)
 
 
-def _check_receiving_mtu(
-    end: PathEnd, kernel: Kernel, node_mtu: int, evidence: LossEvidence
-) -> Finding | None:
+def _check_receiving_mtu(end: PathEnd, node_mtu: int, evidence: LossEvidence) -> Finding | None:
     is_stream = end.path.packet.protocol is Protocol.TCP and not end.path.probe_packets
     most_lost = end.ignored if is_stream else len(end.incoming)  # offloaded packets of any size pass
-    if not most_lost or max(end.incoming.values()) <= MIN_MTU or not _has_failed_to_send(end.point, evidence):
+    if not most_lost or max(end.incoming.values()) <= MIN_MTU:
         return None
-    links = parse_links(kernel.read(evidence.cluster, "ip", "link", "show") or "")
-    mtu = {link.name: link.mtu for link in links}.get(kernel.interface, node_mtu)
+    point = end.point
+    if not evidence.kernels.growth.has_failed_to_send(point.node, point.interface):
+        return None
+    mtu = evidence.stacks.pod_mtu(point.name) or node_mtu
     too_large = sum(size > mtu + _VLAN_TAG_BYTES for size in end.incoming.values())
     if mtu >= node_mtu or not too_large:
         return None
-    finding = cause("pod_mtu", name=kernel.name, interface=kernel.interface, own=mtu, mtu=node_mtu)
+    finding = cause(
+        "pod_mtu", name=point.name, interface=evidence.stacks.interfaces[point.name], own=mtu, mtu=node_mtu
+    )
     return end.gap(min(too_large, most_lost)).caused_by(finding)
-
-
-def _has_failed_to_send(point: CapturePoint, evidence: LossEvidence) -> bool:
-    counter = KernelCounter("tx_dropped", interface=point.interface)
-    before = evidence.kernels.before.get(point.node, {}).get(counter)
-    if before is None:
-        return False
-    statistics = evidence.kernels.kernels[point.node].read(evidence.cluster, *READ_COUNTERS) or ""
-    return parse_tx_dropped(statistics).get(counter, 0) > before

@@ -14,6 +14,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.drops.counters import DropReport
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
 from ko_tui.backend.commands.follow.model import ENOUGH, ENOUGH_PER_ENDPOINT, CapturePoint, PathCapture, cause
+from ko_tui.backend.commands.follow.stacks import Stacks
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
@@ -39,6 +40,10 @@ class LossEvidence(Struct, frozen=True):
     kernels: KernelDrops
     cancel: Cancel = field(default_factory=Cancel)
     links: Mapping[tuple[str, str], Link] = field(default_factory=dict)  # by node and name
+
+    @property
+    def stacks(self) -> Stacks:
+        return self.kernels.stacks
 
     def link(self, point: CapturePoint) -> Link | None:
         """Return the node's device at a point, as it was before the packets passed."""

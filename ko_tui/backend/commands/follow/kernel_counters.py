@@ -1,4 +1,7 @@
-"""Read a kernel's drop counters: those in /proc/net (proc_pid_net(5)), of queues, and of firewall rules."""
+"""Read a kernel's drop counters: those in /proc/net (proc_pid_net(5)), of queues, and of firewall rules.
+
+The reads raise ClusterError.
+"""
 
 from __future__ import annotations
 
@@ -6,18 +9,14 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
-from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.backend.commands.follow.firewall import read_rules
-from ko_tui.backend.commands.follow.kernel import Kernel
-from ko_tui.backend.commands.follow.unchecked import report_unchecked
-from ko_tui.backend.model.facts.routes import in_netns
-from ko_tui.errors import KoError
+from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, IPTABLES_TABLES, read_iptables
+from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.output.kernel_statistics import parse_protocol_statistics, parse_qdiscs
 from ko_tui.util.regex import regex
 
 READ_COUNTERS = ("cat", "/proc/net/netstat", "/proc/net/snmp", "/proc/net/snmp6", "/proc/net/dev")
-NOT_COUNTED = -1  # the value of an nft rule without a counter
 
 # The protocol counters that matter, each with the key of the cause that it indicates.
 PROTOCOL_CAUSES = {
@@ -40,11 +39,11 @@ _ACCOUNTED = (
     *("InTruncatedPkts", "ForwDatagrams", "OutForwDatagrams", "ReasmReqds"),
 )
 _NO_IPV6 = "cat: /proc/net/snmp6: No such file or directory"
-_IPTABLES_ACCEPT = regex(r"(?m)^\[(\d+):\d+\] (-A .* -j ACCEPT)$")
+_SKIPPED_NFT_TABLES = {*IPTABLES_TABLES, "kube-proxy"}
 _IPTABLES_RULE = regex(r"(?m)^\[(\d+):\d+\] (-A .* -[jg] (?:DROP|REJECT)\b.*)$")
 _IPTABLES_REDIRECT = regex(r"(?m)^\[(\d+):\d+\] (-A .* -j REDIRECT\b.*)$")
 _IPTABLES_POLICY = regex(r"(?m)^:(\S+) DROP \[(\d+):")
-_NFT_RULE = regex(r"(?m)^\t\t(.*?)(?:counter packets (\d+) bytes \d+ )?(drop|reject.*)$")
+_NFT_RULE = regex(r"(?m)^\t\t(.*?)counter packets (\d+) bytes \d+ (drop\b.*|reject.*)$")
 _XFRM_ERROR = regex(r"(?m)^(Xfrm\w+)\s+(\d+)$")
 _TX_DROPPED = regex(r"(?m)^ *(\S+):(?: +\d+){11} +(\d+)")
 
@@ -60,7 +59,6 @@ class KernelCounter(NamedTuple):
         "nft_rule",
         "iptables_rule",
         "iptables_policy",
-        "iptables_accept",
         "iptables_redirect",
     ]
     name: str = ""
@@ -70,46 +68,64 @@ class KernelCounter(NamedTuple):
     def is_firewall(self) -> bool:
         return self.kind in ("nft_rule", "iptables_rule", "iptables_policy")
 
+    @property
+    def rule(self) -> str:
+        """The rule as a trace names it."""
+        return f"-P {self.name} DROP" if self.kind == "iptables_policy" else self.name
+
+    @property
+    def may_refuse(self) -> bool:
+        """Whether its target can make the client get an error."""
+        return self.kind == "iptables_redirect" or (self.is_firewall and "reject" in self.name.lower())
+
 
 KernelCounts = Mapping[KernelCounter, int]
 DELIVERED = KernelCounter("delivery", "delivered")  # packets that IP passed to TCP, UDP or ICMP
 UNDELIVERED = KernelCounter("delivery", "undelivered")  # packets that IP received and does not account for
 
 
-def read_kernel_counters(
-    cluster: Cluster, kernel: Kernel, family: int, tunnel_family: int = 0
-) -> KernelCounts:
-    """Return the counters of a kernel that could be read. The families select iptables or ip6tables."""
-    counts = read_stack_counters(cluster, kernel, family)
-    return counts | _parse_rules(read_rules(cluster, kernel, sorted({family, tunnel_family or family})))
+def read_now(stack: Stack, *argv: str) -> str:
+    """Return the current output of a command."""
+    return require_success(stack.run_now(*argv)).stdout
 
 
-def read_stack_counters(cluster: Cluster, kernel: Kernel, family: int) -> dict[KernelCounter, int]:
-    """Return the counters of a kernel without those of its firewall."""
-    statistics = read_statistics(cluster, kernel)
-    counts = _parse_protocol_counters(statistics, family) | parse_tx_dropped(statistics)
-    for qdisc in parse_qdiscs(kernel.read(cluster, "tc", "-s", "qdisc", "show") or ""):
-        counts[KernelCounter("qdisc", qdisc.kind, qdisc.device)] = qdisc.dropped
-    return counts
+def read_statistics(stack: Stack) -> KernelCounts:
+    """Return the counters of protocols and devices. A kernel without IPv6 has no snmp6."""
+    run = stack.run_now(*READ_COUNTERS)
+    text = (run if run.stderr.strip() == _NO_IPV6 else require_success(run)).stdout
+    return _parse_protocol_counters(text, stack.family) | _parse_tx_dropped(text)
 
 
-def read_statistics(cluster: Cluster, kernel: Kernel) -> str:
-    """Return the files of READ_COUNTERS; "" after a reported failure. A kernel without IPv6 has no snmp6."""
-    try:
-        run = cluster.run(kernel.pod, in_netns(kernel.netns, *READ_COUNTERS), timeout=10)
-        return (run if run.stderr.strip() == _NO_IPV6 else require_success(run)).stdout
-    except KoError as error:
-        report_unchecked(kernel.failure(error))
-        return ""
+def read_queue_counters(stack: Stack) -> KernelCounts:
+    """Return the drops of each qdisc."""
+    qdiscs = parse_qdiscs(read_now(stack, "tc", "-s", "qdisc", "show"))
+    return {KernelCounter("qdisc", qdisc.kind, qdisc.device): qdisc.dropped for qdisc in qdiscs}
 
 
-def read_xfrm_errors(cluster: Cluster, kernel: Kernel) -> dict[str, int]:
+def read_iptables_counters(stack: Stack) -> KernelCounts:
+    """Return the packets of each rule and policy that drops or redirects."""
+    tables = () if stack.netns else FILTERING_TABLES
+    return _parse_rules(
+        read_iptables(lambda *argv: require_success(stack.run_now(*argv)), stack.family, tables)
+    )
+
+
+def read_nft_counters(stack: Stack) -> KernelCounts:
+    """Return the packets of each rule that drops and counts. Raises ProgramStartError without nft."""
+    if stack.netns:
+        return _parse_rules(read_now(stack, "nft", "list", "ruleset"))
+    tables = (line.split()[1:3] for line in read_now(stack, "nft", "list", "tables").splitlines())
+    own_tables = (table for table in tables if _SKIPPED_NFT_TABLES.isdisjoint(table))
+    return _parse_rules("".join(read_now(stack, "nft", "list", "table", *table) for table in own_tables))
+
+
+def read_xfrm_errors(stack: Stack) -> dict[str, int]:
     """Return the packets that IPsec dropped, by counter; none if unreadable, as without CONFIG_XFRM_STATISTICS."""
-    text = kernel.read(cluster, "cat", "/proc/net/xfrm_stat", optional=True) or ""
+    text = read_or("", read_now, stack, "cat", "/proc/net/xfrm_stat")
     return {name: int(count) for name, count in _XFRM_ERROR.findall(text)}
 
 
-def parse_tx_dropped(text: str) -> dict[KernelCounter, int]:
+def _parse_tx_dropped(text: str) -> dict[KernelCounter, int]:
     """Return the packets that each interface in /proc/net/dev failed to send."""
     return {
         KernelCounter("tx_dropped", interface=name): int(packets)
@@ -122,17 +138,13 @@ def _parse_rules(rules: str) -> dict[KernelCounter, int]:
     counts = Counter[KernelCounter]()
     for packets, rule in _IPTABLES_RULE.findall(rules):
         counts[KernelCounter("iptables_rule", rule)] += int(packets)
-    for packets, rule in _IPTABLES_ACCEPT.findall(rules):
-        counts[KernelCounter("iptables_accept", rule)] += int(packets)
     for packets, rule in _IPTABLES_REDIRECT.findall(rules):
         counts[KernelCounter("iptables_redirect", rule)] += int(packets)
     for chain, packets in _IPTABLES_POLICY.findall(rules):
         counts[KernelCounter("iptables_policy", chain)] += int(packets)
-    nft_rules = {
-        KernelCounter("nft_rule", f"{match}{verdict}"): int(packets or NOT_COUNTED)
-        for match, packets, verdict in _NFT_RULE.findall(rules)
-    }
-    return nft_rules | dict(counts)
+    for match, packets, verdict in _NFT_RULE.findall(rules):
+        counts[KernelCounter("nft_rule", f"{match}{verdict}")] += int(packets)
+    return dict(counts)
 
 
 def _parse_protocol_counters(text: str, family: int) -> dict[KernelCounter, int]:

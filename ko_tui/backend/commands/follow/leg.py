@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.follow.conntrack import check_conntrack_table
 from ko_tui.backend.commands.follow.evidence import (
@@ -10,7 +12,6 @@ from ko_tui.backend.commands.follow.evidence import (
     known_cause,
     nodes_with,
 )
-from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.model import MIN_MTU, CapturePoint, Leg, cause
 from ko_tui.backend.commands.follow.ports import check_link, check_ports
 from ko_tui.backend.commands.follow.prediction import predict_drop, predict_reply_loss, unresolved_next_hop
@@ -18,6 +19,7 @@ from ko_tui.backend.commands.follow.segments import is_stalled
 from ko_tui.backend.commands.follow.stale_mac import check_reply_mac
 from ko_tui.backend.commands.follow.switch import explain_switch_loss
 from ko_tui.backend.commands.follow.tunnel.causes import check_tunnel_device, explain_tunnel_loss
+from ko_tui.backend.commands.follow.verdicts import check_next_hop, fault_in
 from ko_tui.backend.model.facts.chassis import tunnel_address
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.nodes.daemons import SwitchSilent
@@ -85,7 +87,7 @@ def _explain_loss_on_node(leg: Leg, evidence: LossEvidence) -> Finding:
     can_capture_replies = leg.is_reply and leg.start.kind == "outside" and not leg.path.probe_packets
     if can_capture_replies and (finding := check_reply_mac(cluster, leg.path, leg.start, evidence.cancel)):
         return finding
-    if finding := check_conntrack_table(cluster, leg.start.node):
+    if finding := check_conntrack_table(evidence.stacks, leg.start.node):
         return finding
     if leg.start.netns or {leg.start.kind, leg.end.kind} == {"node", "outside"}:
         return _explain_forwarding_loss(leg, leg.start, evidence)
@@ -96,34 +98,24 @@ def _explain_loss_on_node(leg: Leg, evidence: LossEvidence) -> Finding:
 
 def _explain_forwarding_loss(leg: Leg, point: CapturePoint, evidence: LossEvidence) -> Finding:
     """Return why the kernel of a node, or that of a VPC's gateway pod, does not forward the packets."""
-    cluster = evidence.cluster
-    source, target = leg.addresses
+    stacks = evidence.stacks
+    name = point.name if point.netns else point.node
+    stacks.add(name, point.node, point.netns)
     if point.netns:
-        kernel = Kernel(point.name, point.node, cluster.cni(point.node), point.netns)
-        interface = ""
         fallback = "gateway"
     else:
-        kernel = Kernel.of_node(cluster, point.node)
-        interface = point.interface
         fallback = "kernel_interface" if point.name else "kernel"  # the physical network has no name
-        setting = "net.ipv6.conf.all.forwarding" if ":" in source else "net.ipv4.ip_forward"
-        if kernel.sysctl(cluster, setting) == "0":
-            return cause("no_forwarding", node=point.node, setting=setting)
-    return (
-        evidence.kernels.diagnose(
-            kernel.name, len(leg.missing), source=source, interface=interface, path=leg.path
-        )
-        or kernel.check_next_hop(cluster, target)
-        or _check_interface_forwarding(cluster, kernel, leg)
-        or cause(fallback, name=kernel.name, interface=point.name)
+    interface = (
+        stacks.interfaces[name]
+        if leg.start.kind == "pod"
+        else leg.start.interface or leg.path.reply_interface
     )
-
-
-def _check_interface_forwarding(cluster: Cluster, kernel: Kernel, leg: Leg) -> Finding | None:
-    """Return a finding if forwarding is off where the packets enter a node. Only IPv4 decides that by interface."""
-    interface = leg.start.interface or leg.path.reply_interface
-    if kernel.netns or leg.path.packet.family != 4 or not interface:
-        return None
-    setting = f"net.ipv4.conf.{interface.replace('.', '/')}.forwarding"
-    is_off = kernel.sysctl(cluster, setting) == "0"
-    return cause("no_forwarding", node=kernel.node, setting=setting) if is_off else None
+    packet = replace(leg.packet, in_interface=interface)
+    return (
+        fault_in(stacks, name, lambda kernel: kernel.check_forwarding(packet))
+        or evidence.kernels.diagnose(
+            name, len(leg.missing), source=packet.source, interface=interface, path=leg.path
+        )
+        or check_next_hop(stacks, name, packet)
+        or cause(fallback, name=name, interface=point.name)
+    )

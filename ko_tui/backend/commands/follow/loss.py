@@ -8,7 +8,7 @@ from itertools import takewhile
 
 from ko_tui.backend.commands.follow.ends import check_ignored_packets, check_interfaces
 from ko_tui.backend.commands.follow.evidence import LossEvidence, diagnose_small_sample
-from ko_tui.backend.commands.follow.firewall import PacketHeaders
+from ko_tui.backend.commands.follow.kernel_drops import NO_NFT
 from ko_tui.backend.commands.follow.leg import explain_leg
 from ko_tui.backend.commands.follow.model import (
     ENOUGH,
@@ -20,14 +20,23 @@ from ko_tui.backend.commands.follow.model import (
     PathCapture,
     cause,
 )
-from ko_tui.backend.commands.follow.netns_checks import check_sender_netns
+from ko_tui.backend.commands.follow.netns_checks import check_addresses
 from ko_tui.backend.commands.follow.no_reply import explain_no_reply
 from ko_tui.backend.commands.follow.ports import check_ports
 from ko_tui.backend.commands.follow.segments import capture_tolerance, missing_packets
 from ko_tui.backend.model.finding import Finding
+from ko_tui.ovn.packet import Protocol
 
 _PARTS = 4
 _MAX_CONGESTION_LOSS = 0.07
+# The losses whose cause is unknown, and may be a rule that only nft lists.
+_UNEXPLAINED = frozenset(
+    f"follow.{key}"
+    for key in (
+        *("gateway", "gateway_answer", "ignored", "ipsec_tunnel", "kernel", "kernel_interface", "no_answer"),
+        *("not_accepted", "receiver_stack", "sender_stack", "switch", "undelivered", "vxlan_tunnel"),
+    )
+)
 
 
 def find_loss(path: PathCapture, evidence: LossEvidence) -> Finding | None:
@@ -52,6 +61,17 @@ def find_loss(path: PathCapture, evidence: LossEvidence) -> Finding | None:
         or _loss_in_kernels(path, evidence)
         or check_ignored_packets(path, evidence)
     )
+
+
+def relevant_unread(path: PathCapture, unread: Sequence[Finding]) -> list[Finding]:
+    """Return the failed reads on a path, each once. A missing nft matters only for a loss of unknown cause."""
+    is_unexplained = path.loss.key in _UNEXPLAINED if path.loss else path.refused or not path.sent
+    names = {name for point in path.points for name in (point.node, point.owner)}
+    relevant: list[Finding] = []
+    for finding in unread:
+        if finding.object in names and finding not in relevant and (is_unexplained or finding.key != NO_NFT):
+            relevant.append(finding)
+    return relevant
 
 
 def _loss_in_kernels(path: PathCapture, evidence: LossEvidence) -> Finding | None:
@@ -199,8 +219,9 @@ def _loss_in_server_kernel(path: PathCapture, evidence: LossEvidence) -> Finding
         counted = lost = requests - replies
         if lost < ENOUGH_PER_ENDPOINT or diagnose_small_sample(evidence.cluster, path):
             return None
+    is_certain = path.refused or path.packet.protocol is Protocol.ICMP
     finding = evidence.kernels.diagnose(
-        path.points[last].owner, counted, sender=path.points[0].name, path=path
+        path.points[last].owner, counted, sender=path.points[0].name, path=path, is_certain=is_certain
     )
     return Gap(last, "request", lost, requests).caused_by(finding) if finding else None
 
@@ -210,18 +231,20 @@ def _loss_in_client_kernel(path: PathCapture, evidence: LossEvidence) -> Finding
     client = path.points[0]
     replies = len(path.replies[0])
     is_stuck = path.only_repeats_syn
-    finding = evidence.kernels.diagnose(
-        client.name,
-        replies,
-        source=path.packet.ip_dst,
-        sender=path.points[-1].name,
-        path=path if is_stuck else None,
-        replies=None if is_stuck else PacketHeaders.of_path(path),
-    )
-    if finding is None and (is_stuck or client.kind == "node"):  # it may drop them for their MAC address
-        finding = check_sender_netns(
-            evidence.kernels, client.owner, path.packet.ip_src, interface=client.interface
+    finding = None
+    # The counters of a node also grow for other reasons.
+    if client.kind != "node" or is_stuck or evidence.kernels.growth.has_measured(client.owner):
+        finding = evidence.kernels.diagnose(
+            client.owner,
+            replies,
+            source=path.packet.ip_dst,
+            interface=client.interface if client.kind == "node" else "",
+            sender=path.points[-1].name,
+            path=path,
+            is_certain=is_stuck,
         )
+    if finding is None and (is_stuck or client.kind == "node"):  # it may drop them for their MAC address
+        finding = check_addresses(evidence.stacks, client.owner, path.packet.ip_src)
     if finding is None and is_stuck:
         finding = cause("not_accepted", name=client.name)
     return Gap(0, "reply", replies, replies).caused_by(finding) if finding else None

@@ -9,6 +9,7 @@ from typing import Literal
 from msgspec import Struct, field
 from msgspec.structs import asdict, replace
 
+from ko_tui.backend.commands.follow.shared_keys import SHARED_KEYS
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Finding, Severity, unread
 from ko_tui.backend.model.packets.decode import DecodedPacket, IcmpHeader, PacketId
@@ -16,9 +17,11 @@ from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import Phrase
+from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
 
 PLACEHOLDER_MAC = "0a:00:00:00:00:01"  # the destination MAC of a trace when the real one cannot be found
+FAILED_READ = "follow.not_checked"
 MIN_MTU = 576  # bytes that every network carries (RFC 791)
 ENOUGH = 30  # packets that are needed to name a cause
 ENOUGH_PER_ENDPOINT = 10  # of these, the packets to one endpoint of a Service
@@ -161,6 +164,33 @@ class PathCapture(Struct):
         return self.result.plan.packet
 
     @property
+    def sent_request(self) -> KernelPacket:
+        """A request in the kernel of its source."""
+        packet = self.packet
+        return KernelPacket(
+            packet.ip_src, packet.ip_dst, str(packet.protocol), packet.dst_port, source_port=packet.src_port
+        )
+
+    @property
+    def delivered_request(self) -> KernelPacket:
+        """A request as it leaves OVN."""
+        sent = self.sent_request
+        traced = self.result.explained.last_packet
+        address, port = split_port(self.endpoint)
+        is_hairpin = sent.source in self.target_addresses()
+        return replace(
+            sent,
+            source=sent.destination if is_hairpin else sent.source,
+            destination=address or traced.get(f"ip{sent.family}.dst") or sent.destination,
+            port=int(port or traced.get(f"{sent.protocol}.dst") or sent.port),
+        )
+
+    @property
+    def has_failed_reads(self) -> bool:
+        """Whether a read failed that could have shown a loss."""
+        return any(finding.key == FAILED_READ for finding in self.unread)
+
+    @property
     def watched(self) -> list[int]:
         """The indexes of the points on nodes that could be watched."""
         return [index for index, point in enumerate(self.points) if point.node not in self.unwatched]
@@ -266,10 +296,10 @@ class Leg(Struct, frozen=True):
         return self.start.is_entry != self.is_reply
 
     @property
-    def addresses(self) -> tuple[str, str]:
-        """The source and destination address of the packets, before any NAT."""
-        packet = self.path.packet
-        return (packet.ip_dst, packet.ip_src) if self.is_reply else (packet.ip_src, packet.ip_dst)
+    def packet(self) -> KernelPacket:
+        """The headers of the packets, before any NAT."""
+        request = self.path.sent_request
+        return request.reply() if self.is_reply else request
 
     @property
     def loses_only_large_packets(self) -> bool:
@@ -304,10 +334,10 @@ class Gap(Struct, frozen=True):
 
 
 def cause(key: str, /, **facts: object) -> Finding:
-    """Return the finding ``follow.KEY``. Its texts are in texts/follow.toml, and ``facts`` fill them."""
+    """Return the finding whose texts are ``key`` in texts/follow.toml. ``facts`` fill them."""
     return Finding(
         Severity.WARNING,
-        f"follow.{key}",
+        SHARED_KEYS.get(key, f"follow.{key}"),
         text_for(f"follow.{key}.why", **facts),
         next_step=text_for(f"follow.{key}.next", **facts),
         facts={name: value for name, value in facts.items() if not isinstance(value, Phrase)},

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 
-from ko_tui.backend.access.cluster.connection import Cluster
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
 from ko_tui.backend.commands.follow.model import PathCapture, cause
-from ko_tui.backend.commands.follow.unchecked import report_unchecked
-from ko_tui.backend.model.facts.routes import parse_links
+from ko_tui.backend.commands.follow.stacks import Stacks
+from ko_tui.backend.commands.follow.verdicts import check_next_hop, fault_in
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.paths.connection import faults
+from ko_tui.backend.paths.connection.kernel import Kernel
+from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.trace.model import TracePlan
-from ko_tui.errors import KoError
+from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import Packet, Protocol, with_port
 from ko_tui.util.regex import regex
 
@@ -22,71 +27,76 @@ _CONNTRACK_ENTRY = regex(r" dst=(\S+) .* src=(\S+) dst=\S+ sport=(\d+)")
 _NO_MATCH = 1  # the exit status of grep(1)
 
 
-def check_sender_netns(
-    kernels: KernelDrops, name: str, address: str, target: str = "", interface: str = ""
+def check_route(stacks: Stacks, name: str, packet: KernelPacket, interface: str) -> Finding | None:
+    """Return why a pod or node does not send a packet by the ``interface`` at which it is missing."""
+
+    def check_device(kernel: Kernel) -> None:
+        route = kernel.route(packet)
+        if route.device != interface:
+            raise faults.WRONG_ROUTE.at(
+                kernel.place, address=packet.destination, route=route.description, family=packet.family
+            )
+
+    if name not in stacks or not interface:
+        return None
+    return fault_in(stacks, name, check_device) or check_next_hop(stacks, name, packet)
+
+
+def check_neighbour_mac(
+    stacks: Stacks, name: str, packet: KernelPacket, valid_macs: Collection[str]
 ) -> Finding | None:
-    """Return why the pod or node ``name`` cannot send from ``address``, to ``target`` if one is given.
-
-    ``interface`` is the one that should be used, for a kernel whose interface is not known.
-    """
-    cluster = kernels.cluster
-    kernel = kernels.kernels.get(name)
-    if kernel is None or not (kernel.interface or interface):
-        return None
-    finding = _check_addresses(cluster, kernel, address)
-    if finding or not target:
-        return finding
-    route = kernel.route(cluster, target, address)
-    if route is not None and route.interface not in ("", kernel.interface or interface):
-        return cause("other_interface", name=name, interface=route.interface)
-    return kernel.check_next_hop(cluster, target, address)
-
-
-def check_receiver_settings(kernels: KernelDrops, name: str, packet: Packet) -> Finding | None:
-    """Return why a kernel does not reply itself: it ignores pings, or it forwards the packets by DNAT."""
-    kernel = kernels.kernels.get(name)
-    if kernel is None:
-        return None
-    if packet.protocol is Protocol.ICMP:
-        setting = "net.ipv6.icmp.echo_ignore_all" if packet.family == 6 else "net.ipv4.icmp_echo_ignore_all"
-        is_set = kernel.sysctl(kernels.cluster, setting) == "1"
-        return cause("ignores_pings", name=kernel.name, setting=setting) if is_set else None
-    if kernel.netns:
-        return None
-    entries = _read_conntrack(kernels.cluster, kernel, packet)
-    for destination, replying_address, port in _CONNTRACK_ENTRY.findall(entries):
-        if replying_address != destination:
-            return cause("translated", name=kernel.name, endpoint=with_port(replying_address, port))
+    """Return a finding if a packet is sent to a MAC address that is not among ``valid_macs``."""
+    with stacks.reading(name):
+        route = stacks[name].route(packet)
+        hop = route.gateway or packet.destination
+        mac = stacks[name].neighbour(hop, route.device).mac
+        if mac and mac not in valid_macs:
+            return cause("old_neighbour", name=name, mac=mac, hop=hop, interface=route.device)
     return None
 
 
-def _read_conntrack(cluster: Cluster, kernel: Kernel, packet: Packet) -> str:
-    """Return a node's conntrack entries for a packet; "" if there is none, or after a reported failure."""
+def check_receiver_settings(stacks: Stacks, name: str, path: PathCapture) -> Finding | None:
+    """Return why a kernel does not reply itself: it ignores pings, or it forwards the packets by DNAT."""
+    if name not in stacks:
+        return None
+    if path.packet.protocol is Protocol.ICMP:
+        return fault_in(
+            stacks, name, lambda kernel: accept(kernel, path.delivered_request, path.result.plan.destination)
+        )
+    with stacks.reading(name):
+        entries = "" if stacks[name].netns else _read_conntrack(stacks[name], path.packet)
+        for destination, replying_address, port in _CONNTRACK_ENTRY.findall(entries):
+            if replying_address != destination:
+                return cause("translated", name=name, endpoint=with_port(replying_address, port))
+    return None
+
+
+def _read_conntrack(stack: Stack, packet: Packet) -> str:
+    """Return a node's conntrack entries for a packet. Raises ClusterError."""
     pattern = f"src={packet.ip_src} dst={packet.ip_dst} .*dport={packet.dst_port} "
-    argv = ("grep", "-m", "20", pattern, "/proc/net/nf_conntrack")
-    try:
-        run = cluster.run(kernel.as_root(cluster).pod, argv, timeout=10)
-        return "" if run.exit_code == _NO_MATCH else require_success(run).stdout
-    except KoError as error:
-        report_unchecked(kernel.failure(error))
-        return ""
+    run = stack.run_now("grep", "-m", "20", pattern, "/proc/net/nf_conntrack")
+    return "" if run.exit_code == _NO_MATCH else require_success(run).stdout
 
 
 def check_silent_source(path: PathCapture, kernels: KernelDrops) -> Finding | None:
     """Return why the source pod or node sends no packets of its own on this path."""
     plan = path.result.plan
-    packet = plan.packet
-    kernel = kernels.kernels.get(path.points[0].owner)
-    if kernel is None or not _is_sent_by_own_kernel(plan):
+    stacks = kernels.stacks
+    name = path.points[0].owner
+    if name not in stacks or not _is_sent_by_own_kernel(plan):
         return None
-    interface = "ovn0" if plan.source.kind == "node" else kernel.interface
+    interface = "ovn0" if plan.source.kind == "node" else stacks.interfaces[name]
+    packet = path.sent_request
+    unbound = replace(packet, source="")  # a connection is routed first without its source, and then with it
     finding = (
-        _check_source_route(kernels.cluster, kernel, plan, interface)
-        or check_sender_netns(kernels, kernel.name, packet.ip_src, packet.ip_dst, interface)
-        or kernels.diagnose(kernel.name, 0, path=path)
+        check_addresses(stacks, name, packet.source)
+        or check_route(stacks, name, unbound, interface)
+        or _check_source_address(stacks, name, packet)
+        or check_route(stacks, name, packet, interface)
+        or kernels.diagnose(name, 0, path=path, is_certain=False)
     )
     if finding is None and path.probe_packets:
-        return kernel.check_neighbour_mac(kernels.cluster, packet.ip_dst, {packet.eth_dst})
+        return check_neighbour_mac(stacks, name, packet, {plan.packet.eth_dst})
     return finding
 
 
@@ -98,44 +108,33 @@ def _is_sent_by_own_kernel(plan: TracePlan) -> bool:
     return enters_ovn and plan.packet.ip_src in plan.source.ips
 
 
-def _check_source_route(cluster: Cluster, kernel: Kernel, plan: TracePlan, interface: str) -> Finding | None:
-    """Return a finding if the kernel would choose another interface or source address than the trace has."""
-    target = plan.packet.ip_dst
-    route = kernel.route(cluster, target)
-    if route is None:
-        return None
-    if route.hop and route.interface == interface and plan.source.kind == "node":
-        # A connection is routed again with its source address, by which a rule may select another table.
-        route = kernel.route(cluster, target, plan.packet.ip_src) or route
-    if route.hop and interface not in ("", route.interface):
-        return cause("by_another_interface", name=kernel.name, target=target, interface=route.interface)
-    if plan.source.kind == "pod" and route.source not in ("", plan.packet.ip_src):
-        return cause("from_another_address", name=kernel.name, target=target, address=route.source)
+def _check_source_address(stacks: Stacks, name: str, packet: KernelPacket) -> Finding | None:
+    """Return a finding if a pod uses another source address than the captures select."""
+    with stacks.reading(name):
+        source = stacks[name].route_now(packet.destination).source if stacks[name].netns else ""
+        if source not in ("", packet.source):
+            return cause("from_another_address", name=name, target=packet.destination, address=source)
     return None
 
 
-def _check_addresses(cluster: Cluster, kernel: Kernel, address: str) -> Finding | None:
-    """Return a finding if a kernel lacks the IP or MAC address that Kube-OVN assigned to it."""
-    name = kernel.name
+def check_addresses(stacks: Stacks, name: str, address: str) -> Finding | None:
+    """Return a finding if a pod or node lacks the IP or MAC address that Kube-OVN assigned to it."""
+    endpoints = stacks.cluster.inventory().endpoints if name in stacks else ()
     endpoint = next(
-        (
-            endpoint
-            for endpoint in cluster.inventory().endpoints
-            if endpoint.key in (name, f"node//{name}") and address in endpoint.ips
-        ),
-        None,
+        (end for end in endpoints if end.key in (name, f"node//{name}") and address in end.ips), None
     )
-    if endpoint is None or endpoint.vm:  # a VM has its addresses inside the guest
-        return None
-    output = kernel.read(cluster, "ip", "addr", "show")
-    return _compare_addresses(kernel, output, address, endpoint.mac) if output else None
+    if endpoint is not None and not endpoint.vm:  # a VM has its addresses inside the guest
+        with stacks.reading(name):
+            return _compare_addresses(stacks[name], name, address, endpoint.mac)
+    return None
 
 
-def _compare_addresses(kernel: Kernel, ip_addr_output: str, address: str, mac: str) -> Finding | None:
-    if not any(address in link.addresses for link in parse_links(ip_addr_output)):
-        return cause("no_address", name=kernel.name, address=address)
-    if state := re.search(rf" {re.escape(address)}/.* (tentative|dadfailed)\b", ip_addr_output):
-        return cause("unusable_address", name=kernel.name, address=address, state=state[1])
-    if mac not in ip_addr_output:
-        return cause("other_mac" if kernel.netns else "node_mac", name=kernel.name, mac=mac)
+def _compare_addresses(stack: Stack, name: str, address: str, mac: str) -> Finding | None:
+    if not any(address in link.addresses for link in stack.links()):
+        return cause("no_address" if stack.netns else "no_join_address", name=name, address=address)
+    listing = stack.run("ip", "addr", "show").stdout
+    if state := re.search(rf" {re.escape(address)}/.* (tentative|dadfailed)\b", listing):
+        return cause("unusable_address", name=name, address=address, state=state[1])
+    if mac and all(link.mac != mac for link in stack.links()):
+        return cause("other_mac" if stack.netns else "node_mac", name=name, mac=mac)
     return None

@@ -8,12 +8,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.follow.evidence import LossEvidence, check_for_path, known_cause
-from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.model import ENOUGH, PLACEHOLDER_MAC, PathCapture, cause
-from ko_tui.backend.commands.follow.netns_checks import check_receiver_settings, check_sender_netns
+from ko_tui.backend.commands.follow.netns_checks import check_addresses, check_receiver_settings, check_route
 from ko_tui.backend.commands.follow.prediction import FROM_TRACE, predict_drop
 from ko_tui.backend.commands.follow.segments import capture_tolerance
-from ko_tui.backend.model.facts.services import host_of
+from ko_tui.backend.commands.follow.stacks import Stacks, switch_output
 from ko_tui.backend.model.facts.switch_ports import BRIDGE
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.objects.readiness import NatUnready
@@ -33,20 +32,22 @@ def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -
     if server.kind == "outside":
         return _explain_no_reply_from_outside(path, evidence)
     packet = path.packet
-    kernels = evidence.kernels
-    interface = "" if server.kind == "pod" else server.interface
+    stacks = evidence.stacks
+    interface = stacks.interfaces.get(server.name, "") if server.kind == "pod" else server.interface
+    is_one_way = packet.protocol is Protocol.UDP and path.server_ports().isdisjoint(_UDP_PORTS_WITH_REPLIES)
     diagnose = partial(
-        kernels.diagnose,
+        evidence.kernels.diagnose,
         server.owner,
         source=packet.ip_src,
         interface=interface,
         sender=path.points[0].name,
         path=path,
+        is_certain=not is_one_way,
     )
-    if finding := diagnose(requests) or check_receiver_settings(kernels, server.owner, packet):
+    if finding := diagnose(requests) or check_receiver_settings(stacks, server.owner, path):
         return finding
-    server_address, client_address = _addresses_at_server(path)
-    if packet.protocol is Protocol.UDP and path.server_ports().isdisjoint(_UDP_PORTS_WITH_REPLIES):
+    reply = path.delivered_request.reply()
+    if is_one_way:
         # Fewer drops than requests may be of these packets or of others.
         if partly := diagnose(capture_tolerance(max(requests, ENOUGH)) + 1):
             path.doubt = replace(
@@ -55,19 +56,12 @@ def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -
                 title=tr("Some packets may be lost. {why}", why=partly.title),
             )
         # Frames for another MAC address are ignored without a counter.
-        return check_sender_netns(kernels, server.owner, server_address, interface=interface)
-    finding = check_sender_netns(kernels, server.owner, server_address, client_address, interface)
-    return finding or _explain_silent_server(evidence.cluster, path)
-
-
-def _addresses_at_server(path: PathCapture) -> tuple[str, str]:
-    """Return the source and destination address of the reply that the server should send."""
-    packet = path.packet
-    traced_server = path.result.explained.last_packet.get(f"ip{packet.family}.dst")
-    is_hairpin = packet.ip_src in path.target_addresses()
-    return host_of(
-        path.endpoint
-    ) or traced_server or packet.ip_dst, packet.ip_dst if is_hairpin else packet.ip_src
+        return check_addresses(stacks, server.owner, reply.source)
+    return (
+        check_addresses(stacks, server.owner, reply.source)
+        or check_route(stacks, server.owner, reply, interface)
+        or _explain_silent_server(evidence.cluster, path)
+    )
 
 
 def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
@@ -96,7 +90,7 @@ def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) ->
     exit_point = path.points[-1]
     exit_name = exit_point.name or exit_point.node
     return (
-        _check_next_hop_mac(cluster, path)
+        _check_next_hop_mac(evidence.stacks, path)
         or _check_snat(cluster, path, exit_name)
         or known_cause(cluster, path, exit_point.node)
         or _needed_route(path)
@@ -104,18 +98,20 @@ def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) ->
     )
 
 
-def _check_next_hop_mac(cluster: Cluster, path: PathCapture) -> Finding | None:
+def _check_next_hop_mac(stacks: Stacks, path: PathCapture) -> Finding | None:
     """Return a finding if no provider bridge of the exit node has learned the MAC address that OVN sends to."""
     exit_point = path.points[-1]
     mac = path.result.explained.stages[-1].packet.get("eth.dst", "") if path.result.explained.stages else ""
     is_routed_by_kernel = exit_point.name or path.is_routed_by_node
     if mac in ("", PLACEHOLDER_MAC) or is_routed_by_kernel:  # a node or gateway pod resolves its own next hop
         return None
-    kernel = Kernel.of_node(cluster, exit_point.node)
-    bridges = set((kernel.read(cluster, "ovs-vsctl", "--timeout=10", "list-br") or "").split()) - {BRIDGE}
-    tables = [kernel.read(cluster, "ovs-appctl", "fdb/show", bridge) for bridge in bridges]
-    learned = "" if None in tables else "".join(filter(None, tables))
-    return cause("unknown_mac", node=exit_point.node, mac=mac) if learned and mac not in learned else None
+    read = partial(switch_output, stacks.cluster, exit_point.node)
+    with stacks.reading(exit_point.node):
+        bridges = set(read("ovs-vsctl", "--timeout=10", "list-br").split()) - {BRIDGE}
+        learned = "".join(read("ovs-appctl", "fdb/show", bridge) for bridge in bridges)
+        if learned and mac not in learned:
+            return cause("unknown_mac", node=exit_point.node, mac=mac)
+    return None
 
 
 def _unready_nat_rule(cluster: Cluster, path: PathCapture) -> NatUnready | None:

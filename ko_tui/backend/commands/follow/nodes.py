@@ -84,7 +84,8 @@ def prepare_nodes(
     responding = set(nodes).difference(without_vswitchd)
     switch_counters = cluster.pool.submit(read_drop_counters, cluster, only=responding, cancel=cancel)
     counters_read_at = time.monotonic()
-    kernels = KernelDrops.read(cluster, points, paths[0].packet.family)
+    kernels = KernelDrops(cluster, paths[0].packet.family)
+    kernels.growth.start(points)
     interfaces, errors = _read_all_interfaces(cluster, nodes, cancel)
     links = {(node, link.name): link for node in interfaces for link in interfaces[node].links.values()}
     evidence = LossEvidence(cluster, switch_counters.result(), kernels, cancel, links)

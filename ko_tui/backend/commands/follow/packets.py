@@ -19,6 +19,7 @@ from ko_tui.backend.commands.follow.capture_round import CaptureRound, RoundOpti
 from ko_tui.backend.commands.follow.counts import has_unmatched_packets
 from ko_tui.backend.commands.follow.ends import check_dropped_arp, check_unsent
 from ko_tui.backend.commands.follow.evidence import known_cause
+from ko_tui.backend.commands.follow.loss import relevant_unread
 from ko_tui.backend.commands.follow.model import ENOUGH, PLACEHOLDER_MAC, Gap, PathCapture, cause
 from ko_tui.backend.commands.follow.netns_checks import check_silent_source
 from ko_tui.backend.commands.follow.nodes import WatchedNodes, prepare_nodes
@@ -32,11 +33,11 @@ from ko_tui.backend.commands.follow.prediction import (
 )
 from ko_tui.backend.commands.follow.sampling import SampleRate
 from ko_tui.backend.commands.follow.switch import check_duplicate_port
-from ko_tui.backend.commands.follow.unchecked import collecting_unchecked, relevant_unread
 from ko_tui.backend.commands.temporary.run import require_write_access
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.chassis import node_names
 from ko_tui.backend.model.finding import Finding, OnText, quiet
+from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.run import run_trace
@@ -151,6 +152,7 @@ def _capture_probe(
     source = paths[0].points[0]
     if source.node in nodes.unwatched:
         raise CannotFollowError(nodes.unwatched[source.node])
+    nodes.evidence.kernels.growth.measure_other_traffic(nodes.evidence.cancel)
     result = paths[0].result
     if unresolved_next_hop(result):  # the first packets only make the gateway resolve it
         CaptureRound(nodes, paths, options, probe_packets=_WARM_UP_PACKETS).run()
@@ -188,13 +190,12 @@ def _conclude(paths: Sequence[PathCapture], nodes: WatchedNodes, rate: SampleRat
     cluster_notes = [doubt.title for doubt in doubts(evidence.cluster)]
     for path in paths:
         path.notes = list(dict.fromkeys([*_trace_notes(path), *cluster_notes, *_capture_notes(path, rate)]))
-        with collecting_unchecked(path.unread):
-            if path.loss is None and (finding := _check_source(path, nodes)):
-                path.loss = Gap().caused_by(finding)
+        if path.loss is None and (finding := _check_source(path, nodes)):
+            path.loss = Gap().caused_by(finding)
         if path.loss is None:
             path.unexpected_delivery = explain_unexpected_delivery(evidence.cluster, path, evidence.cancel)
             path.notes += _node_notes(path, nodes)
-        path.unread = relevant_unread(path)
+        path.unread += relevant_unread(path, evidence.stacks.unread)
 
 
 def _check_source(path: PathCapture, nodes: WatchedNodes) -> Finding | None:
@@ -229,7 +230,7 @@ def _root_cause_of_silence(path: PathCapture, nodes: WatchedNodes, symptom: Find
     finding = known_cause(evidence.cluster, path, plan.source.node)
     if finding is None and plan.request.dst_mac == PLACEHOLDER_MAC:
         return predict_drop(evidence.cluster, path, evidence.cancel)
-    if finding is None and symptom.key == "follow.silent_hop":
+    if finding is None and symptom.key == faults.SILENT_HOP.key:
         return check_dropped_arp(path.points[0], evidence)
     return finding
 

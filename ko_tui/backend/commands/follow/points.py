@@ -58,7 +58,8 @@ def _endpoint_paths(cluster: Cluster, result: TraceResult) -> list[PathCapture]:
     """Return a path for each endpoint that OVN may choose or that an open connection uses, except the sender."""
     plan = result.plan
     offered = result.service_endpoints
-    in_use = sorted(set(tracked_endpoints(cluster, plan).values()))
+    tracked = read_or(None, tracked_endpoints, cluster, plan) or {}  # the capture reports a failure
+    in_use = sorted(set(tracked.values()))
     endpoints = [plan.lb_dst] if plan.request.backend else [*(result.explained.endpoints or offered), *in_use]
     stale = set(in_use).difference(offered, result.explained.endpoints) if result.explained.stages else set()
     return [

@@ -31,10 +31,11 @@ def check_link(point: CapturePoint, evidence: LossEvidence) -> Finding | None:
     if link is None or point.kind not in ("pod", "node"):
         return None
     if not link.is_up:
-        return cause("port_down", node=point.node, interface=link.name, name=point.owner)
-    kernel = evidence.kernels.kernels.get(point.name)
-    if not link.has_carrier and kernel is not None and kernel.interface:
-        return cause("pod_link_down", name=point.name, interface=kernel.interface)
+        key = "port_down" if point.kind == "pod" else "ovn0_down"
+        return cause(key, node=point.node, interface=link.name, name=point.owner)
+    interface = evidence.stacks.interfaces.get(point.name)
+    if not link.has_carrier and interface:
+        return cause("pod_link_down", name=point.name, interface=interface)
     return None
 
 

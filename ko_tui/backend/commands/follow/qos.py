@@ -20,7 +20,7 @@ _ANNOTATIONS = {"htb": ("ingress_rate",), "netem": ("loss", "limit", "latency", 
 def explain_tc_drops(drops: TcDrops, point: CapturePoint) -> Finding:
     """Return the cause for the drops at a point: an annotation of its pod or node, or else the qdisc or filter."""
     hook = drops.hook
-    if not hook.kernel.netns and (finding := _check_port_settings(drops, point)):
+    if not hook.stack.netns and (finding := _check_port_settings(drops, point)):
         return finding
     if drops.tc_filter is None:
         return cause("queue", name=hook.owner, interface=drops.qdisc.interface, kind=drops.qdisc.kind)

@@ -15,7 +15,6 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow.arrival import find_doubt
 from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture
 from ko_tui.backend.commands.follow.packets import follow, require_sender_in_cluster
-from ko_tui.backend.commands.follow.unchecked import has_failed_reads
 from ko_tui.backend.commands.query import (
     Frontend,
     Live,
@@ -155,7 +154,7 @@ def _arrives(paths: Sequence[PathCapture]) -> bool | None:
     if any(path.loss or path.refused for path in paths):
         return False
     used = [path for path in paths if path.sent]
-    if any(map(has_failed_reads, paths)):
+    if any(path.has_failed_reads for path in paths):
         return None
     return True if used and not any(map(find_doubt, used)) else None
 

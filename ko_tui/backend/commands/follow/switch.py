@@ -13,6 +13,7 @@ from ko_tui.backend.commands.follow.conntrack import check_conntrack_zones
 from ko_tui.backend.commands.follow.evidence import LossEvidence, known_cause, nodes_with
 from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
 from ko_tui.backend.commands.follow.model import MIN_MTU, CapturePoint, Leg, PathCapture, cause
+from ko_tui.backend.commands.follow.netns_checks import check_neighbour_mac
 from ko_tui.backend.commands.follow.ports import check_diverting_filters
 from ko_tui.backend.commands.follow.prediction import find_openflow_difference
 from ko_tui.backend.model.facts.chassis import tunnel_address
@@ -69,7 +70,7 @@ def _check_ports(leg: Leg, evidence: LossEvidence) -> Finding | None:
     return (
         check_duplicate_port(evidence.cluster, leg.path, leg.end)
         or check_duplicate_port(evidence.cluster, leg.path, leg.start)
-        or check_conntrack_zones(evidence.cluster, leg.start.node, leg.path.result)
+        or check_conntrack_zones(evidence.stacks, leg.start.node, leg.path.result)
     )
 
 
@@ -144,13 +145,11 @@ def _distance(leg: Leg, drops: RuleDrops) -> tuple[bool, bool, int]:
 
 def _check_neighbour_mac(leg: Leg, drops: RuleDrops, evidence: LossEvidence) -> Finding | None:
     """Return the stale neighbour entry of a pod or node. It matters only on the sender's own logical switch."""
-    kernel = evidence.kernels.kernels.get(leg.start.owner)
     own_switch = leg.path.result.explained.stages[-1 if leg.is_reply else 0].datapath
-    if kernel is None or drops.where.partition(" ")[0] != own_switch:
+    if leg.start.owner not in evidence.stacks or drops.where.partition(" ")[0] != own_switch:
         return None
-    _, target = leg.addresses
     macs = {endpoint.mac for endpoint in evidence.cluster.inventory().endpoints}
-    return kernel.check_neighbour_mac(evidence.cluster, target, macs)
+    return check_neighbour_mac(evidence.stacks, leg.start.owner, leg.packet, macs)
 
 
 def _rule_with_match(drops: RuleDrops) -> str:
@@ -167,7 +166,7 @@ def _check_node_kernel(leg: Leg, evidence: LossEvidence) -> Finding | None:
 
     With the kernel datapath, packets do not pass the node's IP stack between two ports of Open vSwitch.
     """
-    if leg.start.node not in evidence.kernels.before or leg.start.node in leg.path.tunnel_devices:
+    if leg.start.node not in evidence.kernels.growth.before or leg.start.node in leg.path.tunnel_devices:
         return None
     source = ""
     if leg.start.kind == "tunnel":
@@ -185,7 +184,7 @@ def _check_reassembly(leg: Leg, evidence: LossEvidence) -> Finding | None:
     if node not in leg.path.tunnel_devices or not may_be_fragments:
         return None
     counter = KernelCounter("protocol", "Ip6ReasmFails" if leg.path.packet.family == 6 else "Ip.ReasmFails")
-    has_failed = counter in evidence.kernels.grown_counters(node, len(leg.missing))
+    has_failed = counter in evidence.kernels.growth.at_least(node, len(leg.missing))
     return cause("reassembly", name=node) if has_failed else None
 
 

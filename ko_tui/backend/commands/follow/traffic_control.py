@@ -11,9 +11,9 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.commands.follow.kernel import Kernel
-from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
+from ko_tui.backend.commands.follow.kernel_counters import KernelCounter, read_now
 from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.ovn.output.kernel_statistics import parse_qdiscs
 from ko_tui.util.regex import regex
 
@@ -89,8 +89,8 @@ class Hook(Struct, frozen=True):
     direction: Direction
 
     @property
-    def kernel(self) -> Kernel:
-        return self.kernels.kernels[self.owner]
+    def stack(self) -> Stack:
+        return self.kernels.stacks[self.owner]
 
     @property
     def has_filters(self) -> bool:
@@ -104,8 +104,8 @@ class Hook(Struct, frozen=True):
 
     def read_qdiscs(self) -> list[Qdisc]:
         """Return the qdiscs of all interfaces of its kernel."""
-        before = self.kernels.before[self.owner]
-        output = self.kernel.read(self.kernels.cluster, "tc", "-s", "qdisc", "show") or ""
+        before = self.kernels.growth.before[self.owner]
+        output = self._read("tc", "-s", "qdisc", "show")
         qdiscs = []
         for qdisc in parse_qdiscs(output):
             if qdisc.is_root or qdisc.holds_filters:
@@ -118,10 +118,15 @@ class Hook(Struct, frozen=True):
         if not self.has_filters:
             return []
         argv = ("tc", "-s", "filter", "show", "dev", self.interface, self.direction)
-        return parse_filters(self.kernel.read(self.kernels.cluster, *argv) or "")
+        return parse_filters(self._read(*argv))
+
+    def _read(self, *argv: str) -> str:
+        with self.kernels.stacks.reading(self.owner):
+            return read_now(self.stack, *argv)
+        return ""
 
     def _kinds_before(self) -> set[str]:
-        counters = self.kernels.before.get(self.owner, {})
+        counters = self.kernels.growth.before.get(self.owner, {})
         return {
             counter.name
             for counter in counters

@@ -19,7 +19,10 @@ from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.ko.node_checks import check_all_nodes
 from ko_tui.backend.commands.query import Frontend, Need, Probe, Query, counting_checks, option
 from ko_tui.backend.commands.report_result import ReportResult, report_result
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.stack import NO_FORWARDING, Stack
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet
+from ko_tui.backend.model.unread import read_or
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.kernel_statistics import parse_protocol_statistics
 from ko_tui.util.regex import regex
@@ -38,7 +41,6 @@ class Sysctl(NamedTuple):
     harmful: str
     severity: Severity
     advice: str
-    effect: str = ""
 
     @property
     def name(self) -> str:
@@ -46,13 +48,6 @@ class Sysctl(NamedTuple):
 
 
 SYSCTLS = (
-    Sysctl(
-        "ipv4.ip_forward",
-        "0",
-        Severity.INFO,
-        N_("Set it to 1: sysctl -w net.ipv4.ip_forward=1"),
-        N_("Pods cannot leave the cluster through this node."),
-    ),
     Sysctl(
         "ipv4.tcp_mtu_probing",
         "0",
@@ -87,6 +82,7 @@ def check_node(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | None =
     ovs = cluster.ovs(node)
     checks = [
         _cni_configuration(run(cni, ("ls", "/etc/cni/net.d")), node),
+        _forwarding(Stack(current_model(cluster), node, "", 4)),
         *(_ipv4_sysctl(run(cni, ("cat", f"{IPV4_SYSCTLS}/{item.name}")), item, node) for item in SYSCTLS),
         _checksum_errors(run(cni, ("cat", "/proc/net/snmp")), node),
         _dns_search(run(cni, ("cat", "/etc/resolv.conf")), node),
@@ -132,11 +128,27 @@ def _cni_configuration(listing: CommandRun, node: str) -> Finding:
     )
 
 
+def _forwarding(stack: Stack) -> Finding:
+    result = partial(Finding, key=NO_FORWARDING, title="ip_forward", object=stack.node)
+    forwards = read_or(None, stack.forwards)
+    if forwards is None:
+        return result(Severity.UNKNOWN, evidence=tr("not readable"))
+    if forwards:
+        return result(Severity.OK, evidence="1", facts={"value": "1"})
+    return result(
+        Severity.INFO,
+        evidence="0",
+        effect=tr("Pods cannot leave the cluster through this node."),
+        next_step=tr("Set it to 1: sysctl -w net.ipv4.ip_forward=1"),
+        facts={"value": "0"},
+    )
+
+
 def _ipv4_sysctl(content: CommandRun, sysctl: Sysctl, node: str) -> Finding:
     value = content.stdout.strip()
     result = partial(Finding, key=sysctl.key, title=sysctl.name, object=node, facts={"value": value})
     if value == sysctl.harmful:
-        return result(sysctl.severity, evidence=value, effect=tr(sysctl.effect), next_step=tr(sysctl.advice))
+        return result(sysctl.severity, evidence=value, next_step=tr(sysctl.advice))
     if value:
         return result(Severity.OK, evidence=value)
     if sysctl.name == "tcp_tw_recycle" and lacks_file(content):  # removed in Linux 4.12

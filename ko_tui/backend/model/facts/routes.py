@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import Cancel, PodRef
-from ko_tui.ovn.addresses import in_networks, parse_address
+from ko_tui.errors import ClusterError
+from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_address
 from ko_tui.util.regex import regex
 
 # The errors of "ip route get". The last two stand for blackhole and prohibit routes.
@@ -115,35 +117,11 @@ def route_to(
     run = cluster.run(pod, in_netns(netns, *argv), timeout=15, cancel=cancel)
     if any(message in run.stderr for message in NO_ROUTE) or not require_success(run).stdout.strip():
         return KernelRoute()
-    route = json.loads(run.stdout)[0]
+    try:
+        route = json.loads(run.stdout)[0]
+    except ValueError:
+        raise ClusterError(tr("The output of {program} has an unknown format.", program="ip")) from None
     mtu = next((int(metrics["mtu"]) for metrics in route.get("metrics", ()) if "mtu" in metrics), 0)
     return KernelRoute(
         str(route.get("gateway", target)), str(route.get("dev", "")), str(route.get("prefsrc", "")), mtu
     )
-
-
-def interface_by_routes(routes_json: str, target: str) -> str | None:
-    """Return the interface to an address by ``ip -j route show table all``; None without a route.
-
-    Returns "" if a table other than the main one has a route to it, since routing rules then decide.
-    """
-    routes = (route for route in json.loads(routes_json or "[]") if route.get("table") != "local")
-    matching = [route for route in routes if in_networks(target, _destination(route))]
-    if any(route.get("table", "main") != "main" for route in matching):
-        return ""
-    best = min(
-        matching,
-        key=lambda route: (-_prefix_length(_destination(route)), route.get("metric", 0)),
-        default=None,
-    )
-    return str(best.get("dev", "")) if best and best.get("type", "unicast") == "unicast" else None
-
-
-def _destination(route: Mapping[str, str]) -> str:
-    """Return the network of a route. Only IPv6 routes have a preference."""
-    default = "::/0" if "pref" in route else "0.0.0.0/0"
-    return default if route["dst"] == "default" else route["dst"]
-
-
-def _prefix_length(network: str) -> int:
-    return int(network.partition("/")[2] or 128)

@@ -11,8 +11,9 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
 from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, IPTABLES_TABLES, NO_NFTABLES, read_iptables
+from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.facts.pods import netns_output
-from ko_tui.backend.model.facts.routes import Link, parse_links
+from ko_tui.backend.model.facts.routes import KernelRoute, Link, in_netns, parse_links, route_to
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
@@ -26,6 +27,7 @@ from ko_tui.util.last_parsed import LastParsed
 
 T = TypeVar("T")
 
+NO_FORWARDING = "kernel.no_forwarding"  # the key of that fault in all commands
 IGNORE_PINGS = {4: "net.ipv4.icmp_echo_ignore_all", 6: "net.ipv6.icmp.echo_ignore_all"}
 _IPVS_DEVICE = "kube-ipvs0"  # without it, ipvsadm would only load its kernel module
 _NO_XFRM = "Cannot open netlink socket"
@@ -53,7 +55,14 @@ class Stack(Struct, frozen=True):
 
     def route(self, packet: KernelPacket) -> Route:
         """Return the route that the rules and tables select for a packet."""
-        return find_route(self._routing_rules(), self.routes(), packet)
+        return find_route(self.routing_rules(), self.routes(), packet)
+
+    def route_now(self, target: str, source: str = "", udp_port: int = 0) -> KernelRoute:
+        """Return the kernel's own lookup, which has the MTU that it has learned. Raises ClusterError."""
+        cluster = self.model.cluster
+        return route_to(
+            cluster, cluster.cni(self.node), target, source=source, udp_port=udp_port, netns=self.netns
+        )
 
     def is_local(self, address: str) -> bool:
         """Return whether packets for an address stay in this stack."""
@@ -67,6 +76,18 @@ class Stack(Struct, frozen=True):
     def device_settings(self) -> Mapping[str, Mapping[str, str]]:
         """Return ``forwarding`` and ``rp_filter`` of each device, and of ``all``."""
         return self._read(listings.parse_netconf, "ip", f"-{self.family}", "netconf")
+
+    def forwards(self, device: str = "all") -> bool:
+        """Return whether packets that arrive on a device are forwarded."""
+        return self.device_settings().get(self._forwarding_scope(device), {}).get("forwarding") != "off"
+
+    def forwarding_setting(self, device: str = "all") -> str:
+        """Return the setting behind :meth:`forwards`, as sysctl(8) names it."""
+        return f"net.ipv{self.family}.conf.{self._forwarding_scope(device).replace('.', '/')}.forwarding"
+
+    def _forwarding_scope(self, device: str) -> str:
+        """Only IPv4 decides by device."""
+        return device if self.family == 4 and device in self.device_settings() else "all"
 
     def ignores_pings(self) -> bool:
         """Return whether echo requests get no reply."""
@@ -135,7 +156,7 @@ class Stack(Struct, frozen=True):
         reads: list[Callable[[], object]] = [
             self.links,
             self.routes,
-            self._routing_rules,
+            self.routing_rules,
             self._neighbours,
             self.device_settings,
             self.nft_tables,
@@ -155,7 +176,13 @@ class Stack(Struct, frozen=True):
         """Return the output of a command in the namespace."""
         return netns_output(self.model, self.node, self.netns, argv)
 
-    def _routing_rules(self) -> str:
+    def run_now(self, *argv: str) -> CommandRun:
+        """Return a new run of a command, as counters need it, with any exit status. Raises ClusterError."""
+        cluster = self.model.cluster
+        return cluster.run(cluster.cni(self.node), in_netns(self.netns, *argv), timeout=TIMEOUT)
+
+    def routing_rules(self) -> str:
+        """Return the rules as ip-rule(8) prints them."""
         return self.run("ip", f"-{self.family}", "rule", "show").stdout
 
     def _neighbours(self) -> str:

@@ -30,11 +30,12 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError, ProgramStartError
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.iptables import read_iptables
-from ko_tui.backend.model.facts.routes import interface_by_routes, parse_links, route_to
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.shared_facts import object_fact, pod_fact
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
@@ -45,11 +46,24 @@ from ko_tui.ovn.packet import split_port
 
 NAT_GATEWAY = "VpcNatGateway"
 FROM_VPC = 0x1  # the mark of a packet that came from the VPC
-MAX_SAVED = 20  # gateways in a snapshot; each takes about seven execs
-_SHOW_ROUTES = ("ip", "-j", "route", "show", "table", "all")
+MAX_SAVED = 20  # gateways in a snapshot; each takes about ten execs
 _NAT_LABEL = "ovn.kubernetes.io/vpc-nat-gw"
 _EGRESS_LABEL = "ovn.kubernetes.io/vpc-egress-gateway"
 _KIND_BY_LABEL = {_NAT_LABEL: NAT_GATEWAY, _EGRESS_LABEL: "VpcEgressGateway"}
+
+
+class GatewayStack(Stack, frozen=True):
+    """The stack of a gateway's pod, as its own container sees it. The methods raise ClusterError."""
+
+    pod: KubeObject
+
+    @classmethod
+    def of(cls, cluster: Cluster, pod: KubeObject, family: int = 4) -> GatewayStack:
+        """Return one IP family of a pod."""
+        return cls(current_model(cluster), Pod(pod).spec.node_name, pod.key, family, pod)
+
+    def run(self, *argv: str) -> CommandRun:
+        return require_success(_run(self.model.cluster, self.pod, *argv))
 
 
 class GatewayPass(Struct, frozen=True):
@@ -128,7 +142,8 @@ def is_readable(cluster: Cluster, pod: KubeObject) -> bool:
     if cluster.live:
         return True
     try:
-        _read_pod(cluster, pod)
+        read_addresses(cluster, pod)
+        pod_rules(cluster, pod, 4)
     except NotInSnapshotError:
         return False
     return True
@@ -171,21 +186,23 @@ def record_gateways(cluster: Cluster, cancel: Cancel | None = None) -> None:
 def _read_pod(cluster: Cluster, pod: KubeObject) -> None:
     """Read the addresses, routes, settings and rules of a gateway's pod. A VpcNatGateway has no IPv6 rules."""
     read_addresses(cluster, pod)
-    _run(cluster, pod, *_SHOW_ROUTES)
-    for family in (4, 6):
-        _run(cluster, pod, *_show_forwarding(family))
-    pod_rules(cluster, pod, 4)
-    if _EGRESS_LABEL in pod.labels:
-        with suppress(
-            ToolFailedError
-        ):  # the kernel may have no IPv6; a trace that needs these rules reports that
-            pod_rules(cluster, pod, 6)
+    _read_family(cluster, pod, 4)
+    with suppress(ToolFailedError):  # the kernel may have no IPv6; a trace that needs it reports that
+        _read_family(cluster, pod, 6)
 
 
-@pod_fact
+def _read_family(cluster: Cluster, pod: KubeObject, family: int) -> None:
+    stack = GatewayStack.of(cluster, pod, family)
+    stack.device_settings()
+    stack.routing_rules()
+    stack.routes()
+    if family == 4 or _EGRESS_LABEL in pod.labels:
+        pod_rules(cluster, pod, family)
+
+
 def read_addresses(cluster: Cluster, pod: KubeObject) -> set[str]:
     """Return the addresses of the interfaces that are up in a gateway's pod."""
-    links = parse_links(require_success(_run(cluster, pod, "ip", "addr", "show")).stdout)
+    links = GatewayStack.of(cluster, pod).links()
     return {address for link in links for address in link.addresses}
 
 
@@ -229,9 +246,7 @@ def pod_rules(cluster: Cluster, pod: KubeObject, family: int) -> list[NatRule]:
 
 
 def _iptables_rules(cluster: Cluster, pod: KubeObject, family: int) -> list[NatRule]:
-    def run(*argv: str) -> CommandRun:
-        return require_success(_run(cluster, pod, *argv))
-
+    run = GatewayStack.of(cluster, pod, family).run
     return read_rules(read_iptables(run, family, ("nat",), is_root=False))  # not every gateway runs as root
 
 
@@ -301,28 +316,15 @@ def interface_to(cluster: Cluster, pod: KubeObject, target: str) -> str | None:
     """
     if not is_readable(cluster, pod):
         return ""
-    if not cluster.live:
-        return _saved_interface(cluster, pod, target)
-    route = route_to(cluster, tool_container(pod), target, cancel=current_cancel())
-    return route.interface if route.hop else None
-
-
-def _saved_interface(cluster: Cluster, pod: KubeObject, target: str) -> str | None:
-    """Return what :func:`interface_to` does, by the saved routes. Raises NotInSnapshotError if they do not decide."""
-    if target in read_addresses(cluster, pod):
+    packet = KernelPacket("", target, "", 0)
+    route = GatewayStack.of(cluster, pod, packet.family).route(packet)
+    if route.type == "unknown":
+        raise UnreadError(tr("not evaluated: {rule}", rule=route.description))
+    if route.type == "local":
         return "lo"
-    run = require_success(_run(cluster, pod, *_SHOW_ROUTES))
-    interface = interface_by_routes(run.stdout, target)
-    if interface == "":
-        raise NotInSnapshotError(tr("Its route depends on routing rules, which the snapshot lacks."))
-    return interface
+    return route.device if route.is_usable else None
 
 
-def _show_forwarding(family: int) -> tuple[str, ...]:
-    return ("cat", f"/proc/sys/net/{'ipv4/ip_forward' if family == 4 else 'ipv6/conf/all/forwarding'}")
-
-
-@pod_fact
 def _forwards(cluster: Cluster, pod: KubeObject, family: int) -> bool:
     """Return whether the kernel forwards packets in a gateway's pod.
 
@@ -330,10 +332,10 @@ def _forwards(cluster: Cluster, pod: KubeObject, family: int) -> bool:
     """
     if not is_readable(cluster, pod):
         return family == 4 or _NAT_LABEL not in pod.labels
-    run = require_success(_run(cluster, pod, *_show_forwarding(family)))
-    return run.stdout.strip() != "0"
+    return GatewayStack.of(cluster, pod, family).forwards("eth0")
 
 
+@pod_fact
 def _run(cluster: Cluster, pod: KubeObject, *argv: str) -> CommandRun:
     return cluster.run(tool_container(pod), argv, timeout=15, cancel=current_cancel())
 

@@ -1,4 +1,4 @@
-"""Check that a node routes, forwards and translates IPv4 packets. A trace mostly follows its own packet instead."""
+"""Check that a node routes, forwards and translates packets. A trace mostly follows its own packet instead."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from typing import Self
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.nodes import all_node_names, controller_status
 from ko_tui.backend.model.facts.pods import is_out_of_reach
-from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.facts.stack import NO_FORWARDING, Stack
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks
@@ -46,11 +46,13 @@ class NodeKernel(Subject, frozen=True):
             controller_status(model, self.node)
             read()
 
-        reads = [
-            SlowRead(partial(after_switch, read), self.node)
-            for read in (partial(stack.tables, "nat"), stack.device_settings, stack.routes)
-        ]
-        return reads if self.is_read(model) else ()
+        if not self.is_read(model):
+            return ()
+        reads: list[Callable[[], object]] = [stack.routes]
+        for family in {4, *read_or((), _families, model)}:
+            of_family = Stack(model, self.node, "", family)
+            reads += (partial(of_family.tables, "nat"), of_family.device_settings)
+        return [SlowRead(partial(after_switch, read), self.node) for read in reads]
 
     def is_read(self, model: Model) -> bool:
         """Return False in strict mode and while a snapshot is saved, where commands never share an exec."""
@@ -59,12 +61,14 @@ class NodeKernel(Subject, frozen=True):
 
 
 class NoForwarding(Problem, frozen=True):
-    key = "node.no_forwarding"
+    key = NO_FORWARDING
     title = N_("IP forwarding is off on node {node}")
     many = N_("IP forwarding is off on {count} nodes")
-    evidence = "net.ipv4.conf.ovn0.forwarding=0"
+    evidence = "{settings}"
     effect = N_("Pods cannot leave the cluster through that node, and its NodePorts fail.")
-    advice = N_("Turn it on there: sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.ovn0.forwarding=1")
+    advice = N_("Turn it on there: sysctl -w {correction}")
+    settings: str
+    correction: str
 
 
 class NoNatRules(Problem, frozen=True):
@@ -135,6 +139,25 @@ def check_kernel(model: Model, kernel: NodeKernel) -> Sequence[Problem]:
     return _check_stack(model, kernel, _nat_problems, IPTABLES)
 
 
+@NodeKernel.check
+def check_forwarding(model: Model, kernel: NodeKernel) -> Sequence[Problem]:
+    """Check that a node forwards each IP family for which kube-ovn-cni has created its chains."""
+    families = _families(model) if kernel.is_read(model) else ()
+    return _check_stack(model, kernel, partial(_forwarding_problems, families), "ip netconf")
+
+
+def _families(model: Model) -> Sequence[int]:
+    """Return the IP families of the subnets that nodes route."""
+    subnets = (
+        subnet
+        for subnet in model.objects(Subnet)
+        if subnet.is_routed and subnet.vpc == model.flags.cluster_router
+    )
+    return sorted(
+        {6 if ":" in network else 4 for subnet in subnets for network in subnet.spec.cidr_block.split(",")}
+    )
+
+
 def _check_stack(
     model: Model, kernel: NodeKernel, check: Callable[[Stack, NodeKernel], Iterable[Problem]], source: str
 ) -> Sequence[Problem]:
@@ -159,12 +182,26 @@ def _route_problems(networks: Mapping[str, str], stack: Stack, kernel: NodeKerne
             yield UnderlayThroughOvn(kernel, subnet, network, route.text)
 
 
+def _forwarding_problems(families: Sequence[int], stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:
+    settings = []
+    corrections = []
+    for family in families:
+        of_family = Stack(stack.model, stack.node, "", family)
+        if not read_if_available(True, of_family.forwards, "ovn0") and _own_nat_tables(of_family):
+            settings.append(f"{of_family.forwarding_setting('ovn0')}=0")
+            corrections += [f"{of_family.forwarding_setting(device)}=1" for device in ("all", "ovn0")]
+    if settings:
+        yield NoForwarding(kernel, " ".join(settings), " ".join(dict.fromkeys(corrections)))
+
+
+def _own_nat_tables(stack: Stack) -> list[Table]:
+    return [table for table in stack.tables("nat") if _MASQUERADE_CHAIN in table.policies]
+
+
 def _nat_problems(stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:
-    tables = [table for table in stack.tables("nat") if _MASQUERADE_CHAIN in table.policies]
+    tables = _own_nat_tables(stack)
     if not tables:
         return
-    if stack.device_settings().get("ovn0", {}).get("forwarding") == "off":
-        yield NoForwarding(kernel)
     for chain in sorted(set.intersection(*map(_broken_chains, tables))):
         yield (NoProxyRules if chain in _PROXY_CHAINS else NoNatRules)(kernel, chain)
 

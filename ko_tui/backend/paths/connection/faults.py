@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from ko_tui.backend.model.facts import stack
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.record import PathEnds
 from ko_tui.i18n import N_, tr
@@ -70,7 +71,7 @@ OWN_ADDRESS = Fault(
     N_("List the addresses in {place}: ip addr show"),
 )
 NO_FORWARDING = Fault(
-    "kernel.no_forwarding",
+    stack.NO_FORWARDING,
     "route",
     N_("forwarding is off"),
     N_("{place} does not have the address {address}, and forwarding is off: {setting} is 0."),

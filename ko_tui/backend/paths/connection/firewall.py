@@ -29,6 +29,7 @@ class Firewall(Struct, frozen=True):
     place: str
     record: PathRecord
     notrack_rules: list[NatRule] = field(default_factory=list)  # that have matched
+    translations: list[NatRule] = field(default_factory=list)  # that were applied
     _requests: list[tuple[Table, str, KernelPacket]] = field(default_factory=list)  # with their hooks
 
     def filter(self, hook: str, packet: KernelPacket, *tables: str) -> KernelPacket:
@@ -83,6 +84,7 @@ class Firewall(Struct, frozen=True):
         return self._redirect(packet, self.record.choose(servers), "IPVS")
 
     def _apply(self, rule: NatRule, packet: KernelPacket, own_address: str) -> KernelPacket:
+        self.translations.append(rule)
         to = "".join(rule.to)
         if not rule.chain.startswith(_USUAL_CHAINS):
             self.record.detour = tr(

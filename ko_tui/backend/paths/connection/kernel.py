@@ -50,13 +50,13 @@ class Kernel:
         """Return where the packet of a socket goes. One without a source gets that of its route."""
         self._note_nftables()
         if not packet.source:
-            packet = replace(packet, source=self._source_for(self._route(packet), packet.destination))
+            packet = replace(packet, source=self._source_for(self.route(packet), packet.destination))
         sent = packet
-        route = self._route(packet)
+        route = self.route(packet)
         packet = replace(packet, interface=_device(route), state=self._state(sent))
         packet = self.firewall.filter("OUTPUT", packet, "raw", "mangle")
         packet = self._balance(self._change_destination("OUTPUT", packet, _LOOPBACK[packet.family]))
-        route = self._route(packet)
+        route = self.route(packet)
         return self._leave(sent, self.firewall.filter("OUTPUT", packet, "filter"), route)
 
     def receive(self, received: KernelPacket, device: str) -> Routed:
@@ -69,10 +69,10 @@ class Kernel:
             own_address = self._address_on(device, packet.source)
             packet = self._change_destination("PREROUTING", packet, own_address)
             self._check_source(packet)
-        route = self._route(packet)
+        route = self.route(packet)
         if route.type == "local":
             return self._deliver(received, packet, route)
-        self._check_forwarding(packet)
+        self.check_forwarding(packet)
         self.firewall.check_xfrm(packet, "fwd")
         packet = self.firewall.filter("FORWARD", replace(packet, interface=route.device), "mangle", "filter")
         return self._leave(received, packet, route)
@@ -95,7 +95,7 @@ class Kernel:
                 self.firewall.check_xfrm(packet, "in")
             return Routed(self._track(received, packet), route)
         packet = replace(balanced, in_interface="")
-        route = self._route(packet)
+        route = self.route(packet)
         packet = self.firewall.filter("OUTPUT", replace(packet, interface=_device(route)), "filter")
         return self._leave(received, packet, route)
 
@@ -140,7 +140,8 @@ class Kernel:
     def _balance(self, packet: KernelPacket) -> KernelPacket:
         return self.firewall.balance(packet) if self._has_nat and not packet.is_reply else packet
 
-    def _route(self, packet: KernelPacket) -> Route:
+    def route(self, packet: KernelPacket) -> Route:
+        """Return the usable route of a packet."""
         route = self.stack.route(packet)
         if route.is_usable:
             if len(route.devices) > 1:
@@ -195,10 +196,10 @@ class Kernel:
                 family=4,
             )
 
-    def _check_forwarding(self, packet: KernelPacket) -> None:
-        device = packet.in_interface if packet.family == 4 else "all"
-        if self.stack.device_settings().get(device, {}).get("forwarding") == "off":
-            setting = f"net.ipv{packet.family}.conf.{device.replace('.', '/')}.forwarding"
+    def check_forwarding(self, packet: KernelPacket) -> None:
+        """End the path of a packet for another host if forwarding is off."""
+        if not self.stack.forwards(packet.in_interface):
+            setting = self.stack.forwarding_setting(packet.in_interface)
             raise faults.NO_FORWARDING.at(self.place, address=packet.destination, setting=setting)
 
     def _note_nftables(self) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.facts.stack import NO_FORWARDING
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
@@ -95,7 +96,7 @@ def _forwarding_off(gateway: GatewayPass) -> Finding:
             "Find out what turned it off. The events of {gateway} show whether its setup failed.",
             gateway=gateway.name,
         )
-    return _dropped("gateway_not_forwarding", gateway, title, advice)
+    return _dropped(NO_FORWARDING, gateway, title, advice)
 
 
 def _no_route(gateway: GatewayPass) -> Finding:
@@ -108,7 +109,7 @@ def _no_route(gateway: GatewayPass) -> Finding:
         "In {gateway}, check ip route, and that its interface to the physical network is up.",
         gateway=gateway.name,
     )
-    return _dropped("gateway_no_route", gateway, title, advice)
+    return _dropped("kernel.no_route", gateway, title, advice)
 
 
 def _no_address(gateway: GatewayPass) -> Finding:

@@ -8,15 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec.structs import replace
+
 from ko_tui.backend.commands.follow.conntrack import check_conntrack_table
 from ko_tui.backend.commands.follow.evidence import LossEvidence, known_cause
-from ko_tui.backend.commands.follow.firewall import PacketHeaders, find_dnat_rule, read_nat_rules
 from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
 from ko_tui.backend.commands.follow.model import MIN_MTU, Leg, cause
 from ko_tui.backend.commands.follow.tunnel import devices, routes
 from ko_tui.backend.commands.follow.tunnel.ends import Tunnel, TunnelEnd
 from ko_tui.backend.commands.follow.tunnel.xfrm import XfrmPolicy, find_policy
+from ko_tui.backend.commands.follow.verdicts import kernel_of
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.paths.connection.record import PathRecord
 
 _ALWAYS_FITS = 1280  # bytes of a tunnel packet that nearly every network carries (RFC 8200)
 _REVERSE_PATH = KernelCounter("protocol", "TcpExt.IPReversePathFilter")
@@ -116,7 +119,7 @@ def _in_sender(tunnel: Tunnel, has_enough: bool) -> _Checks:
         )
     if has_enough:
         yield _check_firewall(tunnel, sender)
-        yield check_conntrack_table(tunnel.cluster, sender.node)
+        yield check_conntrack_table(tunnel.stacks, sender.node)
 
 
 def _in_network(tunnel: Tunnel, has_enough: bool) -> _Checks:
@@ -192,13 +195,19 @@ def _check_receiver_counters(tunnel: Tunnel) -> _Checks:
     nics = receiver.seen_nics or ([nic.name] if nic else [])
     yield devices.check_queues(tunnel, receiver, nics)
     if _REVERSE_PATH in receiver.suspects and tunnel.source and nics:
-        route = receiver.kernel.route(tunnel.cluster, tunnel.source)
-        if route is not None and route.interface != nics[0]:
-            yield tunnel.kernels.reverse_path_cause(receiver.kernel, tunnel.source, nics[0])
+        yield _check_reverse_path(tunnel, nics[0])
     yield _check_firewall(tunnel, receiver)
     if (_CHECKSUMS_IPV6 if ":" in receiver.address else _CHECKSUMS_IPV4) in receiver.suspects:
         yield _checksum_cause(tunnel)
-    yield check_conntrack_table(tunnel.cluster, receiver.node)
+    yield check_conntrack_table(tunnel.stacks, receiver.node)
+
+
+def _check_reverse_path(tunnel: Tunnel, nic: str) -> Finding | None:
+    receiver = tunnel.receiver
+    with tunnel.stacks.reading(receiver.node):
+        if receiver.stack.route_now(tunnel.source).interface != nic:
+            return tunnel.kernels.reverse_path_cause(receiver.node, tunnel.source, nic)
+    return None
 
 
 def _checksum_cause(tunnel: Tunnel) -> Finding:
@@ -214,9 +223,7 @@ def _check_firewall(tunnel: Tunnel, end: TunnelEnd) -> Finding | None:
     if not (tunnel.source and tunnel.receiver.address):
         return None
     lost = len(tunnel.leg.missing)
-    return tunnel.kernels.diagnose_tunnel(
-        end.node, lost, source=tunnel.source, target=tunnel.receiver.address, port=tunnel.port
-    )
+    return tunnel.kernels.diagnose_tunnel(end.node, lost, tunnel.packet, is_receiver=end.is_receiver)
 
 
 def _check_nat(tunnel: Tunnel) -> Finding | None:
@@ -224,15 +231,19 @@ def _check_nat(tunnel: Tunnel) -> Finding | None:
     receiver = tunnel.receiver
     if not (tunnel.source and receiver.address and receiver.device_name):
         return None
-    rules = read_nat_rules(tunnel.cluster, receiver.kernel, 6 if ":" in receiver.address else 4)
-    rule = find_dnat_rule(rules, PacketHeaders.of_tunnel(tunnel.source, receiver.address, tunnel.port))
+    record = PathRecord()
+    firewall = kernel_of(receiver.stack, receiver.node, record).firewall
+    packet = replace(tunnel.packet, in_interface=next(iter(receiver.seen_nics), ""))
+    with tunnel.stacks.reading(receiver.node), record.until_end():
+        firewall.translate("PREROUTING", packet, receiver.address)
+    rule = next((rule.text for rule in firewall.translations), "")
     return cause("tunnel_dnat", node=receiver.node, port=tunnel.port, rule=rule) if rule else None
 
 
 def _check_xfrm_errors(tunnel: Tunnel) -> Finding | None:
     """Return the IPsec error that the sender or the receiver counted for at least all missing packets."""
     for end, prefix in ((tunnel.sender, "XfrmOut"), (tunnel.receiver, "XfrmIn")):
-        for counter, count in tunnel.kernels.xfrm_growth(end.node).items():
+        for counter, count in tunnel.kernels.growth.of_xfrm(end.node).items():
             if counter.startswith(prefix) and count >= len(tunnel.leg.missing):
                 key = "ipsec_no_state" if counter.endswith("NoStates") else "ipsec_error"
                 return cause(key, node=end.node, counter=counter, count=count)

@@ -8,15 +8,21 @@ from functools import cached_property
 from statistics import median_low
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.backend.commands.follow.evidence import LossEvidence
-from ko_tui.backend.commands.follow.kernel import Kernel
 from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
 from ko_tui.backend.commands.follow.model import Leg
+from ko_tui.backend.commands.follow.stacks import switch_output
+from ko_tui.backend.commands.follow.verdicts import Step, fault_in
 from ko_tui.backend.model.facts.chassis import tunnel_addresses
 from ko_tui.backend.model.facts.routes import KernelRoute
+from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.finding import Finding
+from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, Protocol
 from ko_tui.util.regex import regex
 
 # Bytes around an inner IP packet: Ethernet, the tunnel's header with OVN's option (ovn-architecture(7)), and UDP.
@@ -79,8 +85,8 @@ class TunnelEnd:
         self._lost = len(leg.missing)
 
     @cached_property
-    def kernel(self) -> Kernel:
-        return self._kernels.kernels.get(self.node) or Kernel.of_node(self._cluster, self.node)
+    def stack(self) -> Stack:
+        return self._kernels.stacks.of_node(self.node, self.address)
 
     @cached_property
     def address(self) -> str:
@@ -96,12 +102,14 @@ class TunnelEnd:
     @cached_property
     def xfrm_policies(self) -> str | None:
         """The output of ``ip xfrm policy``; None if it cannot be read."""
-        return self.kernel.read_as_root(self._cluster, "ip", "xfrm", "policy") if self.device_name else None
+        with self._kernels.stacks.reading(self.node):
+            return self.stack.xfrm_policies() if self.device_name else None
+        return None
 
     @cached_property
     def suspects(self) -> Collection[KernelCounter]:
         """The counters of protocols and queues that grew by at least the number of missing packets."""
-        return self._kernels.grown_counters(self.node, self._lost)
+        return self._kernels.growth.at_least(self.node, self._lost)
 
     @property
     def address_device(self) -> Device | None:
@@ -125,7 +133,9 @@ class TunnelEnd:
 
     def read(self, *argv: str) -> str | None:
         """Return the output of a command on the node; None if it fails, or the node was not watched."""
-        return self.kernel.read(self._cluster, *argv) if self.device_name else None
+        with self._kernels.stacks.reading(self.node):
+            return self.stack.run(*argv).stdout if self.device_name else None
+        return None
 
 
 class Tunnel:
@@ -135,6 +145,7 @@ class Tunnel:
         self.leg = leg
         self.cluster = evidence.cluster
         self.kernels = evidence.kernels
+        self.stacks = evidence.stacks
         self.sender = TunnelEnd(sender, leg, evidence, is_receiver=False)
         self.receiver = TunnelEnd(receiver, leg, evidence, is_receiver=True)
 
@@ -159,6 +170,22 @@ class Tunnel:
         return self.leg.path.unknown_tunnel_sources.get(self.receiver.node) or self.sender.address
 
     @property
+    def packet(self) -> KernelPacket:
+        """The outer headers of the packets."""
+        return KernelPacket(
+            self.source, self.receiver.address, "udp", self.port, source_port=DEFAULT_SOURCE_PORT
+        )
+
+    def fault_in_sender(self, step: Step) -> Finding | None:
+        """Return the fault that a step finds in the sender's kernel."""
+        fault = fault_in(self.stacks, self.sender.node, step, self.sender.stack)
+        if fault is None:
+            return None
+        return replace(
+            fault, title=tr("The tunnel to {peer} fails. {why}", peer=self.receiver.node, why=fault.title)
+        )
+
+    @property
     def is_on_link(self) -> bool:
         """Whether the receiver's tunnel address is in a network of the device that has the sender's."""
         device = self.sender.address_device
@@ -168,17 +195,21 @@ class Tunnel:
     @cached_property
     def fixed_source(self) -> str:
         """The source address that Open vSwitch requests; "" if it leaves the choice to the kernel."""
-        ports = _TUNNEL_PORT.findall(self.sender.read("ovs-appctl", "--timeout=5", "dpif/show") or "")
-        return next((local for local, remote in ports if remote == self.receiver.address), "")
+        with self.stacks.reading(self.sender.node):
+            ports = switch_output(self.cluster, self.sender.node, "ovs-appctl", "--timeout=5", "dpif/show")
+            return next(
+                (local for local, remote in _TUNNEL_PORT.findall(ports) if remote == self.receiver.address),
+                "",
+            )
+        return ""
 
     @cached_property
     def route(self) -> KernelRoute | None:
         """The sender's route for the tunnel packets; None if it is not known."""
-        if not (self.sender.device_name and self.receiver.address):
-            return None
-        return self.sender.kernel.route(
-            self.cluster, self.receiver.address, self.fixed_source, udp_port=self.port
-        )
+        if self.sender.device_name and self.receiver.address:
+            with self.stacks.reading(self.sender.node):
+                return self.sender.stack.route_now(self.receiver.address, self.fixed_source, self.port)
+        return None
 
     @cached_property
     def largest_segment(self) -> int:

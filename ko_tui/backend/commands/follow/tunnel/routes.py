@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from msgspec.structs import replace
 
 from ko_tui.backend.commands.follow.evidence import known_cause
 from ko_tui.backend.commands.follow.model import cause
 from ko_tui.backend.commands.follow.tunnel.devices import check_address, check_mtu, check_nic, check_nic_mtu
 from ko_tui.backend.commands.follow.tunnel.ends import Tunnel
+from ko_tui.backend.model.facts.routes import KernelRoute
 from ko_tui.backend.model.finding import Finding
-from ko_tui.ovn.addresses import in_networks
-
-_REJECTING = ("blackhole", "unreachable", "prohibit")  # types of routes and of rules
+from ko_tui.backend.paths.connection import faults, tunnels
+from ko_tui.backend.paths.connection.kernel import Routed
+from ko_tui.ovn.linux.routing import Route
 
 
 def check_route(tunnel: Tunnel) -> Finding | None:
@@ -25,10 +26,11 @@ def check_route(tunnel: Tunnel) -> Finding | None:
         return cause("tunnel_local", interface=device.name if device else route.interface, **_facts(tunnel))
     if route.hop:
         return check_nic(sender, route.interface)
-    no_route = cause("no_tunnel_route", **_facts(tunnel))
-    return (
-        _check_rejecting_route(tunnel) or _check_rejecting_rule(tunnel) or check_address(sender) or no_route
-    )
+    packet = replace(tunnel.packet, source=tunnel.fixed_source)
+    fault = tunnel.fault_in_sender(lambda kernel: kernel.route(packet))
+    if fault and fault.key == faults.REJECTING_ROUTE.key:
+        return fault
+    return check_address(sender) or cause("no_tunnel_route", **_facts(tunnel))
 
 
 def check_detour(tunnel: Tunnel) -> Finding | None:
@@ -42,8 +44,7 @@ def check_detour(tunnel: Tunnel) -> Finding | None:
     is_direct = route.hop == tunnel.receiver.address
     if not tunnel.is_on_link or (is_direct and route.interface == device.name):
         return None
-    way = f"dev {route.interface}" if is_direct else f"via {route.hop} dev {route.interface}"
-    return cause("tunnel_detour", way=way, interface=device.name, **_facts(tunnel))
+    return cause("tunnel_detour", way=_way(tunnel, route), interface=device.name, **_facts(tunnel))
 
 
 def check_other_device(tunnel: Tunnel) -> Finding | None:
@@ -81,12 +82,12 @@ def check_neighbour(tunnel: Tunnel) -> Finding | None:
     route = tunnel.route
     if not (route and route.hop):
         return None
-    neighbour = tunnel.sender.kernel.neighbour(tunnel.cluster, route)
-    if neighbour is None or not neighbour.is_unreachable:
-        return None
-    if route.hop == tunnel.receiver.address and (finding := check_address(tunnel.receiver)):
-        return finding
-    return cause("tunnel_neighbour", hop=route.hop, interface=route.interface, **_facts(tunnel))
+    text = f"{tunnel.receiver.address} {_way(tunnel, route)}"
+    routed = Routed(tunnel.packet, Route("unicast", device=route.interface, gateway=route.hop, text=text))
+    fault = tunnel.fault_in_sender(lambda kernel: tunnels.check_neighbour(kernel, routed, None))
+    if fault and route.hop == tunnel.receiver.address:
+        return check_address(tunnel.receiver) or fault
+    return fault
 
 
 def check_neighbour_mac(tunnel: Tunnel) -> Finding | None:
@@ -109,7 +110,7 @@ def check_neighbour_mac(tunnel: Tunnel) -> Finding | None:
 def _foreign_mac(tunnel: Tunnel, interface: str, *, is_proven: bool) -> str:
     """Return the MAC address in the sender's entry for the receiver; "" if it is right, or may be."""
     target = tunnel.receiver.address
-    lines = (tunnel.sender.read("ip", _family(target), "neigh") or "").splitlines()
+    lines = (tunnel.sender.read("ip", f"-{tunnel.packet.family}", "neigh") or "").splitlines()
     entries = [words for words in map(str.split, lines) if words[1:4] == ["dev", interface, "lladdr"]]
     entry = next((words for words in entries if words[0] == target), None)
     if entry is None or any(device.mac == entry[4] for device in tunnel.receiver.devices.values()):
@@ -119,46 +120,9 @@ def _foreign_mac(tunnel: Tunnel, interface: str, *, is_proven: bool) -> str:
     return entry[4] if is_proven or not is_proxy else ""
 
 
-def _check_rejecting_route(tunnel: Tunnel) -> Finding | None:
-    target = tunnel.receiver.address
-    text = tunnel.sender.read("ip", _family(target), "route", "show", "table", "all") or ""
-    routes = [
-        words for words in map(str.split, text.splitlines()) if len(words) > 1 and words[0] in _REJECTING
-    ]
-    # Tables end with such a default route on purpose, for example those of VRFs.
-    covering = [words for words in routes if in_networks(target, words[1])]
-    if not covering:
-        return None
-    words = max(covering, key=lambda words: int(words[1].partition("/")[2] or 128))
-    table = words[words.index("table") :][:2] if "table" in words else []
-    return cause("tunnel_route_rejects", route=" ".join([*words[:2], *table]), **_facts(tunnel))
-
-
-def _check_rejecting_rule(tunnel: Tunnel) -> Finding | None:
-    family = _family(tunnel.receiver.address)
-    for line in (tunnel.sender.read("ip", family, "rule", "show") or "").splitlines():
-        priority, _, rule = line.partition(":")
-        *selector, action = rule.split() or [""]
-        if action in _REJECTING and all(_selector_matches(tunnel, selector)):
-            facts = {"rule": rule.strip(), "priority": priority, "family": family}
-            return cause("tunnel_rule_rejects", **facts, **_facts(tunnel))
-    return None
-
-
-def _selector_matches(tunnel: Tunnel, selector: list[str]) -> Iterator[bool]:
-    """Yield whether each condition of an ip-rule(8) fits the tunnel packets. One that is not understood does not."""
-    addresses = {"from": tunnel.fixed_source, "to": tunnel.receiver.address}
-    values = {"ipproto": "udp", "dport": str(tunnel.port), "iif": "lo"}
-    yield len(selector) % 2 == 0
-    for keyword, value in zip(selector[::2], selector[1::2], strict=False):
-        if keyword in addresses:
-            yield value == "all" or bool(addresses[keyword] and in_networks(addresses[keyword], value))
-        else:
-            yield values.get(keyword) == value
-
-
-def _family(address: str) -> str:
-    return "-6" if ":" in address else "-4"
+def _way(tunnel: Tunnel, route: KernelRoute) -> str:
+    via = "" if route.hop == tunnel.receiver.address else f"via {route.hop} "
+    return f"{via}dev {route.interface}"
 
 
 def _facts(tunnel: Tunnel) -> dict[str, str]:
