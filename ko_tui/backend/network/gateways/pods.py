@@ -15,8 +15,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import tool_container
-from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, require_success
 from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.nat_gateways import (
@@ -28,14 +26,12 @@ from ko_tui.backend.access.kinds.nat_gateways import (
 )
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError, ProgramStartError
-from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.iptables import read_iptables
-from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.shared_facts import object_fact, pod_fact
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.network.gateways.stack import GatewayStack, run_in_gateway
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
@@ -50,20 +46,6 @@ MAX_SAVED = 20  # gateways in a snapshot; each takes about ten execs
 _NAT_LABEL = "ovn.kubernetes.io/vpc-nat-gw"
 _EGRESS_LABEL = "ovn.kubernetes.io/vpc-egress-gateway"
 _KIND_BY_LABEL = {_NAT_LABEL: NAT_GATEWAY, _EGRESS_LABEL: "VpcEgressGateway"}
-
-
-class GatewayStack(Stack, frozen=True):
-    """The stack of a gateway's pod, as its own container sees it. The methods raise ClusterError."""
-
-    pod: KubeObject
-
-    @classmethod
-    def of(cls, cluster: Cluster, pod: KubeObject, family: int = 4) -> GatewayStack:
-        """Return one IP family of a pod."""
-        return cls(current_model(cluster), Pod(pod).spec.node_name, pod.key, family, pod)
-
-    def run(self, *argv: str) -> CommandRun:
-        return require_success(_run(self.model.cluster, self.pod, *argv))
 
 
 class GatewayPass(Struct, frozen=True):
@@ -253,7 +235,7 @@ def _iptables_rules(cluster: Cluster, pod: KubeObject, family: int) -> list[NatR
 def _nftables_rules(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     """Return the DNAT rules with several backends; none if the gateway has no nft, or no such table."""
     try:
-        run = _run(cluster, pod, "nft", "-j", "list", "table", "ip", "kube-ovn")
+        run = run_in_gateway(cluster, pod, "nft", "-j", "list", "table", "ip", "kube-ovn")
     except (ProgramStartError, NotInSnapshotError):  # a snapshot has no output of a missing program
         return []
     return [] if "No such file or directory" in run.stderr else read_shared_rules(require_success(run).stdout)
@@ -333,11 +315,6 @@ def _forwards(cluster: Cluster, pod: KubeObject, family: int) -> bool:
     if not is_readable(cluster, pod):
         return family == 4 or _NAT_LABEL not in pod.labels
     return GatewayStack.of(cluster, pod, family).forwards("eth0")
-
-
-@pod_fact
-def _run(cluster: Cluster, pod: KubeObject, *argv: str) -> CommandRun:
-    return cluster.run(tool_container(pod), argv, timeout=15, cancel=current_cancel())
 
 
 def find_dnat_object(cluster: Cluster, flow: KernelPacket) -> tuple[str, str] | None:
