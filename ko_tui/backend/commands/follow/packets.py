@@ -77,6 +77,7 @@ def follow(
     result: TraceResult,
     *,
     probe: bool = False,
+    connect: Callable[[], None] | None = None,
     seconds: float | None = None,
     cancel: Cancel | None = None,
     on_text: OnText = quiet,
@@ -85,7 +86,8 @@ def follow(
     """Count the packets of a traced connection. Return a path for each endpoint that got packets, and at least one.
 
     With ``probe`` it sends packets itself. ``seconds`` limits the wait; None waits until there are enough packets.
-    ``on_counts`` gets the counts whenever they change. Raises ClusterError.
+    ``on_counts`` gets the counts whenever they change. ``connect`` is called once, while the captures run.
+    Raises ClusterError.
     """
     require_live_cluster(cluster)
     if probe:
@@ -103,18 +105,15 @@ def follow(
     if finding := _check_source_port(paths[0], nodes, probe):
         return (PathCapture(result, paths[0].points[:1], loss=Gap().caused_by(finding)),)
 
-    options = RoundOptions(seconds, on_text, on_counts)
-    if probe:
-        captured = _capture_probe(nodes, paths, options)
-        rate = None
-    else:
-        captured, rate = _capture_traffic(nodes, paths, options)
+    options = RoundOptions(seconds, on_text, on_counts, connect)
+    is_single_round = any((probe, seconds, connect))
+    captured, rate = _capture(nodes, paths, options, probe=probe)
     if cancel.cancelled:
         return tuple(captured)
-    if not (probe or seconds) and _has_new_endpoints(result, paths):
+    if not is_single_round and _has_new_endpoints(result, paths):
         return follow(cluster, result, cancel=cancel, on_text=on_text, on_counts=on_counts)
     _conclude(captured, nodes, rate)
-    return tuple(captured if probe or seconds else _search_replies(captured[0], nodes, options) or captured)
+    return tuple(captured if is_single_round else _search_replies(captured[0], nodes, options) or captured)
 
 
 def _search_replies(path: PathCapture, watched: WatchedNodes, options: RoundOptions) -> list[PathCapture]:
@@ -146,13 +145,20 @@ def _check_source_port(path: PathCapture, nodes: WatchedNodes, probe: bool) -> F
     return None
 
 
+def _capture(
+    nodes: WatchedNodes, paths: Sequence[PathCapture], options: RoundOptions, *, probe: bool
+) -> tuple[list[PathCapture], SampleRate | None]:
+    if probe or options.connect:
+        nodes.evidence.kernels.growth.measure_other_traffic(nodes.evidence.cancel)
+    return (_capture_probe(nodes, paths, options), None) if probe else _capture_traffic(nodes, paths, options)
+
+
 def _capture_probe(
     nodes: WatchedNodes, paths: Sequence[PathCapture], options: RoundOptions
 ) -> list[PathCapture]:
     source = paths[0].points[0]
     if source.node in nodes.unwatched:
         raise CannotFollowError(nodes.unwatched[source.node])
-    nodes.evidence.kernels.growth.measure_other_traffic(nodes.evidence.cancel)
     result = paths[0].result
     if unresolved_next_hop(result):  # the first packets only make the gateway resolve it
         CaptureRound(nodes, paths, options, probe_packets=_WARM_UP_PACKETS).run()
@@ -171,7 +177,7 @@ def _capture_traffic(
     while True:
         capture_round = CaptureRound(nodes, paths, options, rate=rate)
         captured = capture_round.run()
-        if capture_round.next_rate is None or nodes.evidence.cancel.cancelled:
+        if capture_round.next_rate is None or options.connect or nodes.evidence.cancel.cancelled:
             return captured, rate
         rate = capture_round.next_rate
 
