@@ -85,6 +85,14 @@ class NftTable:
         """Return the rules of a chain; None if there is no such chain."""
         return list(map(self._rule, self._chains[chain])) if chain in self._chains else None
 
+    def counted_drops(self) -> Iterator[Rule]:
+        """Yield the rules that drop or reject all packets that their counter has counted."""
+        for rules in self._chains.values():
+            for rule in rules:
+                match [node for node in json.decode(rule.expr) if "log" not in node]:
+                    case [*_, {"counter": {"packets": _}}, {"drop": _} | {"reject": _}]:
+                        yield self._rule(rule)
+
     def _add(self, item: _Item) -> None:
         if item.rule:
             self._chains.setdefault(item.rule.chain, []).append(item.rule)

@@ -18,6 +18,7 @@ from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
@@ -81,6 +82,7 @@ def file_of(name: str) -> Path:
 
 def exec_key(pod: PodRef, argv: Sequence[str]) -> str:
     """Return the key of an exec. It omits what differs between runs: random limits, and the filter of a capture."""
+    argv = ["LIST_NFT_TABLES" if word == LIST_NFT_TABLES[-1] else word for word in argv]
     line = re.sub(r"(timeout -k \d+) \S+", r"\1", shlex.join(argv))
     return f"exec {pod.name} {re.sub(r'( tcpdump .* -w -) .*', lambda capture: capture[1], line)}"
 

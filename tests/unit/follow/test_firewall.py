@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 from contextlib import closing
 from typing import Any
@@ -15,8 +16,11 @@ from ko_tui.backend.commands.follow import counter_growth
 from ko_tui.backend.commands.follow.kernel_drops import NO_NFT, KernelDrops
 from ko_tui.backend.commands.follow.model import FAILED_READ, CapturePoint
 from ko_tui.backend.commands.follow.tunnel.causes import _check_nat
+from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import ClusterError
+from ko_tui.ovn.linux.netlink import ListedTable
+from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.ovn.linux.packet import KernelPacket
 from tests.support.folders import FIXTURES
 from tests.support.followed_paths import CLIENT, SERVER, Node, kernels_of, routing, way
@@ -81,7 +85,7 @@ def test_the_last_rule_rejects_all_tunnel_traffic(other: str) -> None:
 
 
 def test_a_last_rule_that_rejects_other_traffic_is_not_the_cause() -> None:
-    assert diagnose((FOLDER / "accepts-geneve.txt").read_text()) == (None, {NO_NFT})
+    assert diagnose((FOLDER / "accepts-geneve.txt").read_text()) == (None, set())
 
 
 def test_a_counter_whose_first_read_failed_is_not_a_cause() -> None:
@@ -157,3 +161,25 @@ def test_only_a_nat_rule_for_the_tunnel_is_a_cause(rule: str, is_found: bool) ->
     stacks = started(node).stacks
     receiver = mock.Mock(stack=stacks["b"], node="b", address=GENEVE.destination, seen_nics=["eth0"])
     assert bool(_check_nat(mock.Mock(receiver=receiver, stacks=stacks, packet=GENEVE, port=6081))) is is_found
+
+
+@pytest.mark.parametrize(
+    ("port", "counted", "is_named"),
+    [(6081, None, True), (22, None, False), (6081, 30, True), (6081, 3, False)],
+)
+def test_a_rule_of_nftables_may_have_no_counter(port: int, counted: int | None, is_named: bool) -> None:
+    match = {"op": "==", "left": {"payload": {"protocol": "udp", "field": "dport"}}, "right": port}
+    counter = [{"counter": {"packets": counted, "bytes": 0}}] if counted else []
+    items = [
+        {"table": {"family": "inet", "name": "own"}},
+        {"chain": {"name": "in", "type": "filter", "hook": "input"}},
+        {"rule": {"chain": "in", "expr": [{"match": match}, *counter, {"drop": None}]}},
+    ]
+    with (
+        mock.patch.object(
+            Stack, "_listed_tables", return_value=[ListedTable("inet", "own", needs_nft=False)]
+        ),
+        mock.patch.object(Stack, "nft_table", return_value=NftTable(json.dumps({"nftables": items}))),
+    ):
+        finding = kernels_of(NodeWithoutNft(), ("b", "b")).diagnose_tunnel("b", 30, GENEVE, is_receiver=True)
+    assert (finding and finding.key) == ("kernel.firewall" if is_named else None)

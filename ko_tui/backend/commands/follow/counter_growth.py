@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from ko_tui.backend.access.source import Cancel, ProgramStartError
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow.kernel_counters import (
     KernelCounter,
     KernelCounts,
@@ -21,9 +21,8 @@ from ko_tui.backend.commands.follow.kernel_counters import (
 from ko_tui.backend.commands.follow.model import CapturePoint
 from ko_tui.backend.commands.follow.stacks import Stacks
 from ko_tui.backend.model.facts.chassis import tunnel_address
-from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import UnreadError, read_or
 
 QUIET_SECONDS = 1.0  # in which other traffic is measured
 _NOISE_MARGIN = 2  # by which the rate of other traffic may vary
@@ -38,7 +37,7 @@ class CounterGrowth:
         self.stacks = stacks
         self.before: dict[str, KernelCounts] = {}
         self.unread_before: dict[str, list[Finding]] = {}  # reported only if the counters are needed
-        self.nodes_without_nft: set[str] = set()
+        self.unread_nft: dict[str, UnreadError] = {}  # that is usual, since Kube-OVN's image has no nft
         self._xfrm_before: dict[str, dict[str, int]] = {}
         self._read_at: dict[str, float] = {}
         self._other_rates: dict[str, dict[KernelCounter, float]] = {}  # packets a second
@@ -147,11 +146,11 @@ class CounterGrowth:
             of_tunnel = self.stacks.of_node(name, address)
             by_family[of_tunnel.family] = of_tunnel
         iptables = (partial(read_iptables_counters, each) for each in by_family.values())
-        return [*iptables, partial(self._read_nft, stack)]
+        return [*iptables, partial(self._read_nft, name)]
 
-    def _read_nft(self, stack: Stack) -> KernelCounts:
+    def _read_nft(self, name: str) -> KernelCounts:
         try:
-            return {} if stack.node in self.nodes_without_nft else read_nft_counters(stack)
-        except ProgramStartError:
-            self.nodes_without_nft.add(stack.node)
+            return {} if name in self.unread_nft else read_nft_counters(self.stacks[name])
+        except UnreadError as error:
+            self.unread_nft[name] = error
             return {}

@@ -81,10 +81,10 @@ def uncounted_drop(predicted: PathRecord | None, counters: Collection[KernelCoun
 
 
 def _passes(predicted: PathRecord, rule: KernelCounter) -> bool:
-    """Return whether the table of a rule was evaluated, and lets the packets pass unchanged."""
+    """Return whether all rules were evaluated, and this one does not act on the packets."""
     if rule.kind == "iptables_redirect" and predicted.detour:
         return False
-    return predicted.is_whole if rule.kind == "nft_rule" else not predicted.has_ended_early
+    return not predicted.has_ended_early
 
 
 def connection_step(path: PathCapture, name: str, interface: str) -> Step:

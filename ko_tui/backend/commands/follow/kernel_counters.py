@@ -9,9 +9,12 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, IPTABLES_TABLES, read_iptables
+from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, read_iptables
 from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.output.kernel_statistics import parse_protocol_statistics, parse_qdiscs
 from ko_tui.util.regex import regex
@@ -39,11 +42,9 @@ _ACCOUNTED = (
     *("InTruncatedPkts", "ForwDatagrams", "OutForwDatagrams", "ReasmReqds"),
 )
 _NO_IPV6 = "cat: /proc/net/snmp6: No such file or directory"
-_SKIPPED_NFT_TABLES = {*IPTABLES_TABLES, "kube-proxy"}
 _IPTABLES_RULE = regex(r"(?m)^\[(\d+):\d+\] (-A .* -[jg] (?:DROP|REJECT)\b.*)$")
 _IPTABLES_REDIRECT = regex(r"(?m)^\[(\d+):\d+\] (-A .* -j REDIRECT\b.*)$")
 _IPTABLES_POLICY = regex(r"(?m)^:(\S+) DROP \[(\d+):")
-_NFT_RULE = regex(r"(?m)^\t\t(.*?)counter packets (\d+) bytes \d+ (drop\b.*|reject.*)$")
 _XFRM_ERROR = regex(r"(?m)^(Xfrm\w+)\s+(\d+)$")
 _TX_DROPPED = regex(r"(?m)^ *(\S+):(?: +\d+){11} +(\d+)")
 
@@ -111,12 +112,13 @@ def read_iptables_counters(stack: Stack) -> KernelCounts:
 
 
 def read_nft_counters(stack: Stack) -> KernelCounts:
-    """Return the packets of each rule that drops and counts. Raises ProgramStartError without nft."""
-    if stack.netns:
-        return _parse_rules(read_now(stack, "nft", "list", "ruleset"))
-    tables = (line.split()[1:3] for line in read_now(stack, "nft", "list", "tables").splitlines())
-    own_tables = (table for table in tables if _SKIPPED_NFT_TABLES.isdisjoint(table))
-    return _parse_rules("".join(read_now(stack, "nft", "list", "table", *table) for table in own_tables))
+    """Return the packets of each rule of nftables that drops and counts."""
+    current = replace(stack, model=Model(stack.model.cluster, is_narrow=True, is_fresh=True))
+    counts = Counter[KernelCounter]()
+    for table in current.firewall_nft_tables():
+        for rule in table.counted_drops():
+            counts[KernelCounter("nft_rule", rule.text)] += rule.packets
+    return counts
 
 
 def read_xfrm_errors(stack: Stack) -> dict[str, int]:
@@ -142,8 +144,6 @@ def _parse_rules(rules: str) -> dict[KernelCounter, int]:
         counts[KernelCounter("iptables_redirect", rule)] += int(packets)
     for chain, packets in _IPTABLES_POLICY.findall(rules):
         counts[KernelCounter("iptables_policy", chain)] += int(packets)
-    for match, packets, verdict in _NFT_RULE.findall(rules):
-        counts[KernelCounter("nft_rule", f"{match}{verdict}")] += int(packets)
     return dict(counts)
 
 

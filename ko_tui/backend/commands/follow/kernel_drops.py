@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import shlex
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -27,7 +26,6 @@ from ko_tui.backend.commands.follow.kernel_counters import (
 from ko_tui.backend.commands.follow.model import ENOUGH_PER_ENDPOINT, PathCapture, cause
 from ko_tui.backend.commands.follow.stacks import Stacks
 from ko_tui.backend.model.facts.chassis import tunnel_address
-from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.connection.hosts import JOIN_DEVICE
 from ko_tui.backend.paths.connection.kernel import Kernel
@@ -163,21 +161,14 @@ class KernelDrops:
         )
         if finding is None or is_lost or finding.severity is not Severity.UNKNOWN:
             return finding
-        if predicted is not None:
-            path.doubt = replace(finding, title=tr("Some packets may be lost. {why}", why=finding.title))
+        path.doubt = replace(finding, title=tr("Some packets may be lost. {why}", why=finding.title))
         return None
 
     def _report_missing_nft(self, name: str) -> None:
-        stack = self.stacks[name]
-        if stack.node in self.growth.nodes_without_nft:
-            command = shlex.join(in_netns(stack.netns, "nft", "list", "ruleset"))
+        if error := self.growth.unread_nft.get(name):
+            title = tr("The nftables rules of {name} were not checked", name=name)
             finding = Finding(
-                Severity.UNKNOWN,
-                NO_NFT,
-                tr("The nftables rules of {name} were not checked", name=name),
-                tr("Kube-OVN's image has no nft."),
-                next_step=tr("On {node}, run: {command}", node=stack.node, command=command),
-                object=name,
+                Severity.UNKNOWN, NO_NFT, title, error.reason, next_step=error.advice, object=name
             )
             self.stacks.unread.append(finding)
 

@@ -163,6 +163,13 @@ class Stack(Struct, frozen=True):
             if table.family == family:
                 yield from self.nft_table(f"{family} {table.name}").base_chains()
 
+    def firewall_nft_tables(self) -> Iterator[NftTable]:
+        """Yield the tables of nftables in all families, except those of iptables and of kube-proxy."""
+        for family, name, needs_nft in self._listed_tables():
+            is_of_iptables = family in ("ip", "ip6") and name in IPTABLES_TABLES and not needs_nft
+            if not is_of_iptables and name != KUBE_PROXY:
+                yield self.nft_table(f"{family} {name}")
+
     def nft_table(self, table: str) -> NftTable:
         """Return the table ``FAMILY NAME`` of nftables."""
         return self._parse(NftTable, nft_listing(self.model, self.node, self.netns, table), ("nft", table))
