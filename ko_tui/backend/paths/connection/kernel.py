@@ -111,6 +111,10 @@ class Kernel:
         return self._leave(original, packet, self.route(as_routed))
 
     def _leave(self, original: KernelPacket, packet: KernelPacket, route: Route) -> Routed:
+        if len(route.devices) > 1:
+            raise faults.UNKNOWN_ROUTE.at(
+                self.place, address=packet.destination, route=route.description, family=packet.family
+            )
         device = _device(route)
         hop = route.gateway or packet.destination
         via = f" via {route.gateway}" if route.gateway else ""
@@ -170,10 +174,6 @@ class Kernel:
         """Return the usable route of a packet."""
         route = self.stack.route(packet)
         if route.is_usable:
-            if len(route.devices) > 1:
-                self._record.add(
-                    "route", self.place, tr("only the first of several next hops was read"), "unread"
-                )
             return route
         rejection = faults.NO_ROUTE if route.type == "none" else faults.REJECTING_ROUTE
         fault = rejection if route.rejects else faults.UNKNOWN_ROUTE
