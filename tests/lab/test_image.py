@@ -44,7 +44,7 @@ def test_only_the_cni_pod_is_root_and_no_pod_has_nft(cluster: Cluster) -> None:
     assert "not permitted" in cluster.run(cluster.ovs(WORKER), xfrm).stderr
     assert "not permitted" not in cluster.run(cluster.cni(WORKER), xfrm).stderr
     with pytest.raises(ProgramStartError):
-        cluster.run(cluster.cni(WORKER), ("nft", "list", "ruleset"))
+        cluster.run(cluster.cni(WORKER), ("nft", "-j", "list", "table", "ip", "kube-ovn"))
 
 
 def test_a_namespace_that_cannot_be_entered_is_not_a_missing_route(cluster: Cluster) -> None:

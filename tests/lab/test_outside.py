@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from tests.support.generated_faults.states import run_json
-
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -28,6 +26,7 @@ from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
+from tests.support.generated_faults.states import run_json
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import NETNS, run, script, until
 from tests.support.lab.row_loader import without_fallback_route

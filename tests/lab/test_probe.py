@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from tests.lab.test_connection import CLIENT, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
-from tests.support.faults.making import at
+from tests.support.faults.making import Fault, at, sending
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
@@ -78,6 +78,31 @@ def test_rule_that_is_not_understood_is_named_by_its_counter(lab: RunningLab) ->
         probed = trace(lab, f"{POD} --probe")
     assert plain["outcome"] == "not_checked" and "--probe" in plain["next_steps"][0]
     assert probed["outcome"] == "fails" and "connbytes" in probed["headline"]
+
+
+FIRST_PACKETS = "-m connbytes --connbytes 0:9 --connbytes-dir both --connbytes-mode packets"
+
+
+@pytest.mark.parametrize(
+    ("place", "target", "rule", "named"),
+    [
+        (CLIENT, POD, f"OUTPUT -p tcp {FIRST_PACKETS} -j DROP", "-A OUTPUT"),
+        (CLIENT, POD, f"INPUT -p tcp {FIRST_PACKETS} -j DROP", "-A INPUT"),
+        (SERVER, POD, "INPUT -m cpu --cpu 4000 -j ACCEPT", "-P INPUT DROP"),
+        (NODE, "198.51.100.7 tcp 7070", f"FORWARD -p tcp {FIRST_PACKETS} -j DROP", "-A FORWARD"),
+    ],
+    ids=["sender", "replies", "policy", "node"],
+)
+def test_rule_that_counts_other_traffic_is_not_named(
+    lab: RunningLab, place: str, target: str, rule: str, named: str
+) -> None:
+    policy = f"iptables {named}" if named.startswith("-P") else "true"
+    change = f"iptables -I {rule}; {policy}; iptables -t raw -A PREROUTING -d 127.0.0.9 -j DROP"
+    undo = f"iptables -D {rule}; iptables -P INPUT ACCEPT; iptables -t raw -F"
+    noise = Fault("", f"{place} 127.0.0.9 icmp")
+    with changed(lab, f"{place}: {change}", f"{place}: {undo}"), sending(lab, noise):
+        loss = trace(lab, f"{target} --probe")["findings"][0]
+    assert loss["key"] == "kernel.firewall" and loss["facts"]["rule"].startswith(named)
 
 
 def test_refused_read_is_not_checked_until_the_probe_connects(lab: RunningLab) -> None:

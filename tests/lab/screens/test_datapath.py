@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from ko_tui.render.lines import plain
-
 import json
 import re
 
@@ -14,6 +12,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.render.flows.pipeline import flows_of
+from ko_tui.render.lines import plain
 from ko_tui.render.trace.export import FORMATS, export
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import NodeFlowsScreen

@@ -16,7 +16,7 @@ from tests.support.faults import (
     kernel_silent_faults,
 )
 
-# The finding that states the cause of each fault. For firewalld it names only the place: the image has no nft.
+# The finding that states the cause of each fault.
 _KEYS = {
     "a chaos experiment has left its packet loss": "kernel.qdisc",
     "a redirect to a sidecar that does not run": "follow.iptables_redirect",
@@ -30,7 +30,7 @@ _KEYS = {
     "a node has no memory for fragments": "follow.reassembly",
     "the tunnel device is down": "chassis.tunnel_device",
     "a download from a node whose NIC has a lower MTU than at installation": "mtu.ovn0",
-    "firewalld rejects the tunnel": "follow.receiver_stack",
+    "firewalld rejects the tunnel": "kernel.firewall",
     "the client's node accepts only known ports": "kernel.firewall",
     "a protection against UDP floods limits the tunnel": "kernel.firewall",
     "Tailscale drops the addresses of the join subnet": "kernel.firewall",

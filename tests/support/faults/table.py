@@ -411,7 +411,7 @@ FAULTS = (
     ),
     # -- Invented: several layers at once --
     Fault(
-        "nft of the node", "default/client 172.18.0.1 icmp", f"{WORKER} ovn0", NOT_CHECKED.format(WORKER),
+        "nft of the node", "default/client 172.18.0.1 icmp", f"{WORKER} ovn0", "ip daddr 172.18.0.1 drop",
         [
             f"{WORKER}: sysctl -qw net.ipv4.ip_forward=1",
             f"{WORKER}: {NFT.format('forward', 'ip daddr 172.18.0.1 drop')}",
