@@ -19,7 +19,7 @@ from tests.support.lab.topology import WORKER
 pytestmark = pytest.mark.lab
 FILES = {
     "cni.configuration": "/etc/cni/net.d",
-    "ipv4.ip_forward": "/proc/sys/net/ipv4/ip_forward",
+    "kernel.no_forwarding": "netconf",
     "ipv4.tcp_mtu_probing": "/proc/sys/net/ipv4/tcp_mtu_probing",
     "ipv4.tcp_tw_recycle": "/proc/sys/net/ipv4/tcp_tw_recycle",
     "checksum.errors": "/proc/net/snmp",
@@ -44,7 +44,7 @@ def test_only_the_cni_pod_is_root_and_no_pod_has_nft(cluster: Cluster) -> None:
     assert "not permitted" in cluster.run(cluster.ovs(WORKER), xfrm).stderr
     assert "not permitted" not in cluster.run(cluster.cni(WORKER), xfrm).stderr
     with pytest.raises(ProgramStartError):
-        cluster.run(cluster.cni(WORKER), ("nft", "list", "ruleset"))
+        cluster.run(cluster.cni(WORKER), ("nft", "-j", "list", "table", "ip", "kube-ovn"))
 
 
 def test_a_namespace_that_cannot_be_entered_is_not_a_missing_route(cluster: Cluster) -> None:
