@@ -211,7 +211,7 @@ def test_nftables_table_is_not_taken_for_empty(lab: RunningLab) -> None:
         lab, f"{SERVER}: nft add table inet firewalld", f"{SERVER}: nft delete table inet firewalld"
     ):
         document = run_json(lab, "trace", CLIENT, *POD.split()).document
-    assert document["scope"] == "ovn"
+    assert document["outcome"] == "not_checked"
     assert [step["place"] for step in document["steps"] if step["kind"] == "unread"] == [SERVER]
     assert "has nft" in str(document["steps"])
 

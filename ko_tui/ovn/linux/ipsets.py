@@ -38,7 +38,7 @@ _NETMASK = regex(r"netmask (\S+)")
 
 
 class IpSet(NamedTuple):
-    """``members`` are by their first part if that is no network, and else under "". Each has its options after it."""
+    """``members`` are by their first part, or under "" if that is a network. Each has its options after it."""
 
     type: str
     options: str

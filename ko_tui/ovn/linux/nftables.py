@@ -12,6 +12,7 @@ from ko_tui.ovn.linux.nft_expressions import Elements
 from ko_tui.ovn.linux.nft_statements import run_statement
 from ko_tui.ovn.linux.nft_text import describe
 from ko_tui.ovn.linux.rules import UNKNOWN, UNKNOWN_CONDITION, BaseChain, Rule, Statement, action
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
 _OF_BRIDGE_PORT = regex(r"\b(meta [io]if|ct )")  # not those of the IP stack
@@ -60,7 +61,7 @@ class NftTable:
 
     def __init__(self, text: str) -> None:
         try:
-            items = json.decode(text, type=_Listing).nftables
+            items = json_decoder(_Listing).decode(text).nftables
         except DecodeError as error:
             raise ValueError(error) from None
         [self.name] = (f"{item.table.family} {item.table.name}" for item in items if item.table)
