@@ -224,13 +224,14 @@ def test_a_trace_goes_on_through_the_gateway(lab_cluster: Lab, session: Cluster,
 @pytest.mark.slow
 @pytest.mark.parametrize("line", [f"vpc2/tenant-a {OUTSIDE} icmp", f"{OUTSIDE} {EIP} tcp 8022"])
 def test_the_kernel_of_the_gateway_is_read(running_lab: RunningLab, gateway: str, line: str) -> None:
-    document = run_json(running_lab, "trace", line).document
+    with inside(NETNS / running_lab.cluster.netns("vpc2/tenant-b"), lambda: socket.create_server(("", 8080))):
+        document = run_json(running_lab, "trace", line).document
     assert document["outcome"] == "allowed", document["headline"]
     policy = ("ip", "netns", "exec", gateway, "iptables-legacy", "-P", "FORWARD")
     run(*policy, "DROP")
     document = run_json(running_lab, "trace", line).document
     run(*policy, "ACCEPT")
-    assert document["outcome"] == "fails"
+    assert document["reason"] == "kernel.firewall"
 
 
 @pytest.mark.slow
