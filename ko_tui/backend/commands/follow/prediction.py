@@ -12,7 +12,7 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.network.nodes.daemons import Disconnected, Stuck
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, SERVICE_SUMMARY
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
@@ -25,6 +25,7 @@ from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
 from ko_tui.ovn.verdict import Verdict
 
 FROM_TRACE = "follow.trace"  # the key of a cause that repeats the verdict of the trace
+_OF_KERNEL = "kernel."
 _OFPROTO_SECONDS = 5  # after which ovs-vswitchd counts as unresponsive
 _DOUBTS = (
     BEHIND_NODES,
@@ -49,9 +50,10 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
         path.result = run_trace(cluster, plan, cancel=cancel)
     explained = path.result.explained
     deciding = path.result.diagnosis.of_packet
-    is_untraced = explained.verdict is Verdict.UNKNOWN and path.result.diagnosis.is_by_flows
-    if explained.arrives or explained.verdict is Verdict.REPLIED or is_untraced or deciding.key in _DOUBTS:
+    if explained.arrives or explained.verdict is Verdict.REPLIED or _is_only_unchecked(path.result):
         return None
+    if deciding.key.startswith(_OF_KERNEL):
+        return deciding
     if is_of_problem(deciding):
         return replace(
             deciding, title=join(" ", filter(None, (deciding.title, deciding.evidence))), evidence=""
@@ -59,6 +61,13 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
     title = join(" ", filter(None, (explained.headline, explained.cause)))
     next_step = next(iter(explained.next_steps), "")
     return Finding(Severity.WARNING, FROM_TRACE, title, next_step=next_step, verdict=explained.verdict)
+
+
+def _is_only_unchecked(result: TraceResult) -> bool:
+    """Return whether a trace lacks a verdict for a reason that is no cause of a loss."""
+    key = result.diagnosis.of_packet.key
+    is_unread = result.diagnosis.is_by_flows or key.startswith(_OF_KERNEL) or key == SERVICE_SUMMARY
+    return key in _DOUBTS or (is_unread and result.explained.verdict is Verdict.UNKNOWN)
 
 
 def predict_reply_loss(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
