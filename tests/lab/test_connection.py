@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import NamedTuple
 
 import pytest
@@ -20,14 +19,12 @@ from tests.support.generated_faults.network import ConnectedLab, nat_command
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import ask
+from tests.support.lab_connections import CLIENT, DNS, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-CLIENT, SERVER, NODE = "default/server", "default/web-1", "kube-ovn-worker"
-POD, DNS, WEB = "10.16.0.13 tcp 8080", "10.96.0.10 udp 53", "10.96.0.100 tcp 80"
 NODE_PORT, OUTSIDE = "172.18.0.3 tcp 30080", "198.51.100.7 tcp 7070"
 BLOCK_ARP = """nb: acl-add ovn-default from-lport 1000 'inport == "server.default" && arp' drop"""
 STATELESS = "nb: acl-add ovn-default to-lport 1500 'udp.src == 53' allow-stateless"
-UNDO_ACLS = "nb: acl-del ovn-default"
 
 
 class Case(NamedTuple):
@@ -155,24 +152,6 @@ CASES = (
 def lab() -> Iterator[RunningLab]:
     with ConnectedLab() as running:
         yield running
-
-
-@contextmanager
-def changed(lab: RunningLab, change: str, undo: str) -> Iterator[None]:
-    at(lab, f"{CLIENT}: ip neigh flush all")
-    at(lab, change)
-    lab.cluster.sync()
-    at(lab, f"{NODE}: ovs-appctl revalidator/purge")
-    try:
-        yield
-    finally:
-        at(lab, undo or change.replace(" add ", " del "))
-        lab.cluster.sync()
-
-
-def connects(lab: RunningLab, target: str, attempts: int = 1) -> bool:
-    address, protocol, port = target.split()
-    return any(ask(lab.cluster, CLIENT, address, int(port), protocol.upper(), 0.5) for _ in range(attempts))
 
 
 @pytest.mark.parametrize("target", [POD, DNS, WEB, NODE_PORT, "fd00:10:16::d tcp 8080"])

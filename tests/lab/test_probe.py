@@ -13,13 +13,13 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS
-from tests.lab.test_connection import CLIENT, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
 from tests.support.faults.making import Fault, at, sending
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import NETNS, inside
+from tests.support.lab_connections import CLIENT, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 STATUS = {"delivered": 0, "allowed": 0, "blocked": 1, "fails": 1, "not_checked": 3}

@@ -164,7 +164,7 @@ def test_the_program_lives(running_lab: RunningLab, tmp_path: Path) -> None:
         terminal.wait("no file")
         terminal.type(":trace default/client default/server icmp")
         terminal.keys("Enter")
-        terminal.wait("Delivered to", "not logged", "The audit log")
+        terminal.wait("Delivered:", "not logged", "The audit log")
         terminal.type(":export way.md")
         terminal.keys("Enter")
         terminal.wait("Cannot write (No space left on device)", "way.md")

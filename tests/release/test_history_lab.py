@@ -53,8 +53,8 @@ def test_the_history_outlives_a_compaction(
             lab.cluster.sync()  # a copy keeps its log until the next write
             until(lambda: not look()[0], "the compacted file to be read")
             assert "This flow has existed since before" in line(lab, "trace", *PAIR).out
-            assert line(lab, "when", *PAIR).out.startswith("Broken since before")
+            assert line(lab, "when", *PAIR).out.startswith("✖ Fails since before")
             longer = line(lab, "when", *PAIR, "--history", file).out
-            assert "acl-add" in longer and "Allowed by OVN until" in longer
+            assert "acl-add" in longer and "Allowed until" in longer
         finally:
             lab.cluster.nbctl("--wait=sb", "acl-del", *RULE)

@@ -43,7 +43,7 @@ The type of a field decides how it is parsed, so its names must be imported at r
 Global options, such as ``-n`` or ``--snapshot``, are in ``cluster.options``. For ``--at`` see
 ``Query.cluster_options``. A command that repeats or streams sets ``Query.streams`` and calls ``Frontend.update``,
 ``emit`` or ``write``. Long work reports through ``backend.access.progress``.
-Helpers that several commands share: ``trace.ping_note``, ``model.names.selection`` and
+Helpers that several commands share: ``ping_note``, ``model.names.selection`` and
 ``temporary.leftover_notes``.
 """
 

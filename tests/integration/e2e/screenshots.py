@@ -52,7 +52,7 @@ def trace(terminal: Terminal) -> None:
     terminal.type("kube-dns")
     terminal.wait("svc/kube-system/kube-dns")
     terminal.keys("Enter")
-    terminal.wait("OVN allows it", "coredns-7d9c4")
+    terminal.wait("are reachable", "coredns-7d9c4")
 
 
 def main(directory: Path) -> None:

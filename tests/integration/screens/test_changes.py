@@ -54,7 +54,7 @@ async def test_since_when_a_traced_connection_is_broken(running: Running) -> Non
         await driven.command("trace default/client prod/api-6b9f7 tcp 80")
         await driven.sees("OVN forwards it to prod/api-6b9f7")
         await driven.press("J")
-        await driven.sees("Broken since", "now allows TCP 8080", "not reached")
+        await driven.sees("Blocked since", "now allows TCP 8080", "not reached")
         await driven.press("left")
         await driven.until(
             lambda: "not reached" not in driven.text() and "prod/api-6b9f7  10." in driven.text()
@@ -137,7 +137,7 @@ async def test_all_screens_go_back_in_time_and_return(running: Running) -> None:
         await driven.command("at 12h")
         await driven.until(lambda: driven.app.session_holder.opened is not driven.app.session_holder.present)
         await driven.traced("default/client svc/default/empty tcp 80")
-        await driven.sees("OVN forwards it to 2 of 2 endpoints")
+        await driven.sees("Allowed: 2 of 2 endpoints")
         await driven.sees("PAST")
         await driven.press("1")
         await driven.sees("PAST", ":at returns to now", "not recorded")

@@ -28,7 +28,7 @@ async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running
         await driven.sees("partly", "Fails for 10.16.0.12:8080")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        await driven.sees("OVN forwards it to default/web-0", "Reply is lost")
+        await driven.sees("Fails: Reply lost")
 
 
 @pytest.mark.slow

@@ -531,7 +531,7 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
 async def test_a_lost_reply_is_told_beside_the_verdict(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.traced("default/dhcp-pod default/web-0 icmp")
-        await driven.sees("OVN forwards it to default/web-0", "Reply is lost", "203.0.113.1")
+        await driven.sees("Fails: Reply lost", "203.0.113.1")
 
 
 @pytest.mark.slow

@@ -32,7 +32,7 @@ async def test_the_other_sender_is_prompted_for(running: Running) -> None:
         await driven.type("default/client")  # to the same destination and port
         await driven.press("enter")
         text = await said(driven)
-        assert "B default/client -> prod/api-6b9f7:80 tcp ✔" in text
+        assert "B default/client -> prod/api-6b9f7:80 tcp ▷" in text
         assert (
             "only from pods with role=client in namespace default; default/server has no label role" in text
         )

@@ -140,9 +140,7 @@ async def test_a_drop_that_was_traced_here_has_its_reason_on_top(running: Runnin
         await driven.sees("does not allow the source address 10.16.0.99")
         assert [m for m in driven.heard(TaskResult) if m.topic == "why-dropped"]
         top = " ".join(" ".join(driven.text().splitlines()[2:5]).split())
-        assert top.startswith(
-            "✖ Dropped on ovn-default in ls_in_check_port_sec. Port security of client.default does not"
-        )
+        assert top.startswith("Port security of client.default does not")
 
 
 @pytest.mark.slow
@@ -153,7 +151,7 @@ async def test_a_drop_by_a_policy_names_the_rule_and_what_fails(running: Running
         lines = driven.text().splitlines()
         top = " ".join(" ".join(lines[2:5]).split())
         assert top == (
-            "✖ Dropped on ovn-default in ls_out_acl: blocked by NetworkPolicy prod/np1. "
+            "⊘ Blocked by NetworkPolicy prod/np1. "
             "Ingress rule 1 allows TCP 80 only from pods with role=client in namespace "
             "default; default/server has no label role."
         )

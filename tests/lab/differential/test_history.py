@@ -110,7 +110,7 @@ def test_a_connection_that_takes_another_way_was_not_treated_alike() -> None:
     ) as session:
         text = when(session, "default/server svc/default/web tcp 80")
     assert (
-        text.startswith("Allowed by OVN since before")
+        text.startswith("▷ Allowed since before")
         and "Service default/web" in text
         and "has not changed" not in text
     )
@@ -119,13 +119,13 @@ def test_a_connection_that_takes_another_way_was_not_treated_alike() -> None:
 def test_a_next_hop_whose_mac_is_not_known_is_not_broken() -> None:
     with closing(open_model()) as session:
         text = when(session, "default/dhcp-pod 10.99.0.1 icmp")
-    assert text.startswith("Unknown since") and "new route 10.99.0.0/16" in text
+    assert text.startswith("? Not checked since") and "new route 10.99.0.0/16" in text
 
 
 def test_a_repair_that_is_undone_after_a_second_is_a_line() -> None:
     with lived(BLOCK, ALLOW, BLOCK, apart=1.0) as session:
         text = when(session, PAIR)
-    assert text.startswith("Broken since") and ", for 1." in text.replace("for 0.", "for 1.")
+    assert text.startswith("✖ Fails since") and ", for 1." in text.replace("for 0.", "for 1.")
 
 
 @pytest.mark.parametrize("port", ["client.default", "server.default"])
@@ -139,8 +139,8 @@ def test_a_port_that_is_enabled_for_less_than_the_clock_tolerance_works_then(por
 def test_a_repair_that_lasts_begins_a_period_however_soon_it_comes() -> None:
     with lived(BLOCK, ALLOW, apart=1.0) as session:
         text = when(session, PAIR)
-    periods = re.findall(r"(?m)^(Allowed by OVN|Broken) (since|until)", text)
-    assert periods == [("Allowed by OVN", "since"), ("Broken", "until"), ("Allowed by OVN", "until")]
+    periods = re.findall(r"(?m)^. (Allowed|Fails) (since|until)", text)
+    assert periods == [("Allowed", "since"), ("Fails", "until"), ("Allowed", "until")]
 
 
 @pytest.mark.slow

@@ -74,7 +74,7 @@ def test_a_repair_is_a_file_to_apply(fix: Fix) -> None:
 
 
 def test_a_connection_that_works_needs_none(fix: Fix) -> None:
-    assert "OVN allows this connection." in fix("default/client", "prod/api-6b9f7", "tcp", "80")
+    assert "OVN forwards this connection." in fix("default/client", "prod/api-6b9f7", "tcp", "80")
 
 
 ACL = "{direction: to-lport, priority: 1500, match: 'tcp.dst == 80', action: drop}"

@@ -17,7 +17,7 @@ from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import unverified_states
-from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.names.lookup import find_destination, find_subject
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main

@@ -82,7 +82,7 @@ def rbac_objects(
     namespaced_role = next(role for role in roles if role["kind"] == "Role")
     namespaced_role["rules"] += operator_rules
     central_role["rules"] += central_operator_rules
-    return roles + for_proxy
+    return roles  # the policy for kube-proxy would also limit what operators may do by other roles
 
 
 def _proxy_objects(profile: Profile, group: str) -> list[JsonObject]:

@@ -11,8 +11,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.fix.repairs import FixResult, find_repairs
 from ko_tui.backend.commands.query import Frontend, Need, Query, connection_argument, option
-from ko_tui.backend.commands.trace.workloads import read_connection
 from ko_tui.backend.commands.what_if.copy_choice import choose_copy, pod_need
+from ko_tui.backend.commands.workloads import read_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr

@@ -15,6 +15,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow.arrival import find_doubt
 from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture
 from ko_tui.backend.commands.follow.packets import follow, require_sender_in_cluster
+from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import (
     Frontend,
     Live,
@@ -26,8 +27,7 @@ from ko_tui.backend.commands.query import (
     connection_argument,
     option,
 )
-from ko_tui.backend.commands.trace.ping_note import note_ping
-from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.finding import Finding, Severity, unread
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.trace.model import TraceResult

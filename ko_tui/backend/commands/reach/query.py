@@ -14,9 +14,9 @@ from ko_tui.backend.access.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import SERVICES, Cancel
+from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, connection_argument, option
-from ko_tui.backend.commands.trace.ping_note import note_ping
-from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.names.lookup import find_destination

@@ -12,10 +12,10 @@ from ko_tui.backend.access.cluster.runner import kubectl_line
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.trace.name_lookup import with_name_lookup
 from ko_tui.backend.commands.trace.options import TraceOptions
-from ko_tui.backend.commands.trace.ping_note import note_ping
 from ko_tui.backend.commands.trace.reporting import trace_report
 from ko_tui.backend.commands.trace.reports import (
     AnyTraceReport,
@@ -24,7 +24,7 @@ from ko_tui.backend.commands.trace.reports import (
     TraceReport,
     UnsentReport,
 )
-from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding

@@ -10,6 +10,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, NextStep
@@ -18,12 +19,11 @@ from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.whole import trace_whole_path
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import PathStep
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.verdict import Verdict
 
-NOT_CHECKED = N_("the DNS lookup is not checked. To check it for a client: ko-tui why POD")
 DNS_LOOKUP = "dns_lookup"
 DNS_SERVICE = "svc/kube-system/kube-dns"
 
@@ -40,7 +40,7 @@ def with_name_lookup(
     if result.flows.steps and (lookup is None or lookup.works is None):
         return _without_lookup(result)
     if lookup is None or lookup.works is None or lookup.whole.verdict is Verdict.LEFT:
-        frontend.note(tr(NOT_CHECKED))
+        frontend.note(tr(DNS_NOT_CHECKED))
         return replace(result, is_end_to_end=False)
     server = lookup.plan.request.destination
     text = f"{lookup.plan.dialled}: {tr('reachable') if lookup.works else lookup.whole.headline}"

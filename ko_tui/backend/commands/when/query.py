@@ -17,12 +17,12 @@ from ko_tui.backend.commands.query import (
     connection_argument,
     option,
 )
-from ko_tui.backend.commands.trace.workloads import read_connection
 from ko_tui.backend.commands.when.connection_history import (
     ConnectionHistory,
     StateChange,
     connection_history,
 )
+from ko_tui.backend.commands.workloads import read_connection
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.outcome import Outcome

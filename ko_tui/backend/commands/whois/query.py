@@ -20,7 +20,6 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.progress import cancellable
 from ko_tui.backend.access.source import NODES, Cancel, NotFoundError, NotInSnapshotError, UnknownNameError
 from ko_tui.backend.commands.query import Frontend, Query, Result, argument
-from ko_tui.backend.commands.trace.workloads import choose_pod
 from ko_tui.backend.commands.whois.candidates import inventory_near
 from ko_tui.backend.commands.whois.owners import (
     Owner,
@@ -30,6 +29,7 @@ from ko_tui.backend.commands.whois.owners import (
     object_owner,
     read_index,
 )
+from ko_tui.backend.commands.workloads import choose_pod
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.kinds import list_optional

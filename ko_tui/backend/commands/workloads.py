@@ -9,9 +9,8 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import service_endpoint
 from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.trace.name_lookup import NOT_CHECKED
-from ko_tui.backend.commands.trace.ping_note import note_ping
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.names.lookup import find_destination, owners_of_address
 from ko_tui.backend.model.names.pod_lookup import workload_pods
@@ -21,8 +20,10 @@ from ko_tui.backend.network.services.backends import backends_in
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address
+
+DNS_NOT_CHECKED = N_("the DNS lookup is not checked. To check it for a client: ko-tui why POD")
 
 
 def choose_pod(cluster: Cluster, text: str, frontend: Frontend, namespace: str = "") -> str:
@@ -41,7 +42,7 @@ def with_chosen_pods(
 ) -> TraceRequest:
     """Return a request with a pod in place of each workload, and note what its names leave unchecked."""
     if request.hostname and not checks_dns:
-        frontend.note(tr(NOT_CHECKED))
+        frontend.note(tr(DNS_NOT_CHECKED))
     if is_address(request.source):
         _note_other_vpcs(cluster, request, frontend)
     if request.hostname:

@@ -1,0 +1,32 @@
+"""One client in the lab, its targets, and changes that break its connections."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from tests.support.faults.making import at
+from tests.support.lab.running import RunningLab
+from tests.support.lab.sockets import ask
+
+CLIENT, SERVER, NODE = "default/server", "default/web-1", "kube-ovn-worker"
+POD, DNS, WEB = "10.16.0.13 tcp 8080", "10.96.0.10 udp 53", "10.96.0.100 tcp 80"
+UNDO_ACLS = "nb: acl-del ovn-default"
+
+
+@contextmanager
+def changed(lab: RunningLab, change: str, undo: str) -> Iterator[None]:
+    at(lab, f"{CLIENT}: ip neigh flush all")
+    at(lab, change)
+    lab.cluster.sync()
+    at(lab, f"{NODE}: ovs-appctl revalidator/purge")
+    try:
+        yield
+    finally:
+        at(lab, undo or change.replace(" add ", " del "))
+        lab.cluster.sync()
+
+
+def connects(lab: RunningLab, target: str, attempts: int = 1) -> bool:
+    address, protocol, port = target.split()
+    return any(ask(lab.cluster, CLIENT, address, int(port), protocol.upper(), 0.5) for _ in range(attempts))
