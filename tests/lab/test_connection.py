@@ -78,6 +78,7 @@ CASES = (
         OUTSIDE,
         f"{NODE}: iptables -t nat -F OVN-POSTROUTING",
         f"{NODE}: {nat_command()}",
+        status=3,
         node_problem="node.no_nat_rules",
     ),
     Case(
@@ -115,6 +116,7 @@ CASES = (
         OUTSIDE,
         f"{NODE}: iptables -t raw -A PREROUTING -s 10.16.0.0/16 -j NOTRACK",
         f"{NODE}: iptables -t raw -F",
+        status=3,
     ),
     Case(
         "kernel.foreign_source",

@@ -212,3 +212,12 @@ def test_openflow_is_read_on_both_nodes_of_an_underlay(lab: RunningLab) -> None:
     match = "table=0,icmp,icmp_type=8"
     with changed(lab, f"{ofctl} add-flow br-int {match},actions=drop", f"{ofctl} del-flows br-int {match}"):
         assert trace(lab, "default/underlay icmp", "default/peer")["reason"] == "node_differs"
+
+
+def test_address_that_ovn_does_not_list_can_be_probed(lab: RunningLab) -> None:
+    target = "10.16.0.201 tcp 7070"
+    assert trace(lab, f"{target} --probe")["outcome"] == "fails"
+    at(lab, "nb: lsp-set-port-security multi-peer.default")
+    with changed(lab, "default/multi-peer: ip addr add 10.16.0.201/16 dev eth0", ""):
+        assert trace(lab, f"{target} --probe")["outcome"] == "delivered"
+        assert trace(lab, target)["outcome"] == "not_checked"

@@ -17,7 +17,6 @@ from ko_tui.backend.commands.trace.reports import (
     UnsentReport,
 )
 from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK
 from ko_tui.render.outcome import outcome_piece
@@ -63,8 +62,6 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
 
 def _unsent_output(report: UnsentReport) -> Iterator[Block]:
     yield [outcome_piece(report.outcome, report.headline)]
-    if report.findings[0].key == WrongGatewayError.reason:
-        yield [(tr("The gateway does not reply to the sender, so the packet is never sent."), "strong")]
     yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
 
 

@@ -199,7 +199,7 @@ def test_cel_strings_mean_their_text(text: str) -> None:
     assert str(environment.program(environment.compile(cel_string(text))).evaluate({})) == text
 
 
-@pytest.mark.parametrize("profile", PROFILES)
+@pytest.mark.parametrize("profile", ["read-only", "capture", "probe"])
 def test_only_the_listing_of_nftables_runs_beside_kube_proxy(profile: Profile) -> None:
     policy, _binding, role, _ = rbac_objects(profile, namespace="kube-ovn")[-4:]
     assert (role["metadata"]["namespace"], role["rules"][0]["resources"]) == ("kube-system", ["pods/exec"])

@@ -30,9 +30,9 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, UNCONFIRMED, NextStep
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
-from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
+from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
-from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
+from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import parse_other
 from ko_tui.backend.paths.trace.sender_port import (
     LostAtGatewayError,
@@ -51,6 +51,8 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
 
+_VERDICTS = (NoDestinationMacError, LostAtGatewayError, NoLocalEndpointError, NoCommonFamilyError)
+
 
 def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
     """Plan and trace the packet of a query, with all that its options add."""
@@ -60,17 +62,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     try:
         plan = make_plan(cluster, request) if query.plan else prepare_trace(cluster, request, cancel)
     except KoError as error:
-        if error.reason and query.json:
-            frontend.report(error)
-        elif (
-            not isinstance(
-                error, (WrongGatewayError, LostAtGatewayError, NoLocalEndpointError, NoCommonFamilyError)
-            )
-            or query.plan
-            or query.raw
-        ):
-            raise
-        return _unsent(error)
+        return _without_plan(query, cluster, request, error, cancel, frontend)
     if query.plan:
         return _plan_report(cluster, plan)
     note_ping(cluster, plan.request, plan.destination, frontend)
@@ -89,6 +81,25 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     if query.compare:
         return _compare(cluster, result, query.compare, cancel)
     return _report(query, cluster, _with_options(query, cluster, result, cancel, frontend), cancel)
+
+
+def _without_plan(
+    query: TraceOptions,
+    cluster: Cluster,
+    request: TraceRequest,
+    error: KoError,
+    cancel: Cancel,
+    frontend: Frontend,
+) -> AnyTraceReport:
+    """Return the report for an error of the plan that is a verdict. Raise any other."""
+    if query.probe and isinstance(error, NoDestinationMacError):
+        result = _probed(cluster, _untraced(cluster, request, error), cancel, frontend)
+        return trace_report(result, cluster.info, time.time())
+    if error.reason and query.json:
+        frontend.report(error)
+    elif not isinstance(error, _VERDICTS) or query.plan or query.raw:
+        raise error
+    return _unsent(error)
 
 
 def with_round_trip(
@@ -175,12 +186,21 @@ def _with_options(
         from ko_tui.backend.paths.trace.ofproto import trace_datapath  # loads the parsers of OpenFlow
 
         result = with_openflow(result, trace_datapath(cluster, result, cancel=cancel))
-    if query.probe:
-        from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
+    return _probed(cluster, result, cancel, frontend) if query.probe else result
 
-        with frontend.interruptible(tr("stopping")):
-            return with_probe(cluster, result, cancel, frontend.note)
-    return result
+
+def _probed(cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend) -> TraceResult:
+    from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
+
+    with frontend.interruptible(tr("stopping")):
+        return with_probe(cluster, result, cancel, frontend.note)
+
+
+def _untraced(cluster: Cluster, request: TraceRequest, error: NoDestinationMacError) -> TraceResult:
+    """Return a result without stages, since a probe needs no MAC address."""
+    plan = make_plan(cluster, replace(request, dst_mac=UNKNOWN_MAC))
+    plan = replace(plan, request=replace(plan.request, dst_mac=""))
+    return TraceResult.untraced(cluster, plan, error.what).decided_by(_unsent(error).findings[0])
 
 
 def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel, frontend: Frontend) -> None:

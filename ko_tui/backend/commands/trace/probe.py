@@ -144,7 +144,8 @@ class _Probe:
             return result if result.works is False else result.decided_by(doubt)
         if read_or(False, self._depends_on_user):
             self._limits.append(tr("The probe ran as root, but rules in the source depend on the user."))
-            return result
+            if result.works or not self._errors:
+                return result
         return self._after_failure() if self._errors else self._after_success()
 
     def _after_success(self) -> TraceResult:
@@ -153,13 +154,7 @@ class _Probe:
         if any(map(result.flows.endpoints.get, missed)) and result.whole.verdict is Verdict.PARTLY:
             return result
         title = tr("{text}.", text=self._summary())
-        delivered = result.decided_by(verdict_finding("delivered", Verdict.DELIVERED, title))
-        if result.works:
-            return delivered
-        note = info_note if result.works is None else warning_note
-        return delivered.with_later_notes(
-            note("probe.differs", tr("Without the probe: {text}", text=result.headline))
-        )
+        return _overruled(result, verdict_finding("delivered", Verdict.DELIVERED, title))
 
     def _has_met_proxy(self) -> bool:
         result = self._result
@@ -212,7 +207,7 @@ class _Probe:
         verdict = Verdict.DROPPED if len(self._errors) == len(self._responses) else Verdict.PARTLY
         loss = loss or verdict_finding("probe.failed", verdict, tr("The cause was not found."))
         title = join(" ", (tr("{text}.", text=self._summary()), loss.title))
-        return result.decided_by(replace(loss, title=title, verdict=verdict))
+        return _overruled(result, replace(loss, title=title, verdict=verdict))
 
     def _capture(self, result: TraceResult) -> tuple[TraceResult, Finding | None]:
         """Repeat the attempt under captures. Return the trace with their counts, and the loss that they show."""
@@ -226,6 +221,17 @@ class _Probe:
             )
             return result, None
         return with_counts(result, paths), observed_loss(paths, has_failed=not self._is_silent)
+
+
+def _overruled(result: TraceResult, verdict: Finding) -> TraceResult:
+    """Return a trace with the verdict of the attempts. Its own doubt or loss becomes a note."""
+    decided = result.decided_by(verdict)
+    if result.works:
+        return decided
+    note = info_note if result.works is None else warning_note
+    return decided.with_later_notes(
+        note("probe.differs", tr("Without the probe: {text}", text=result.headline))
+    )
 
 
 def _confirmed(result: TraceResult) -> TraceResult:

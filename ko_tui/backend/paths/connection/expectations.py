@@ -13,6 +13,7 @@ from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.model import PathStep
+from ko_tui.ovn.verdict import Verdict
 
 
 def check_translated(kernel: Kernel, routed: Routed, destination: Endpoint) -> None:
@@ -44,7 +45,7 @@ def check_exit(kernel: Kernel, routed: Routed, client: Endpoint) -> None:
     keeps_pod_address = client.kind != "node" and packet.source in client.ips
     if keeps_pod_address and not subnets and has_nat_outgoing(model, client.switch):
         _require_all_rules(kernel)
-        _require_conntrack(kernel)
+        _require_conntrack(kernel, Verdict.UNKNOWN)
         raise faults.NO_MASQUERADE.at(kernel.place, address=packet.source, subnet=client.switch)
 
 
@@ -54,6 +55,6 @@ def _require_all_rules(kernel: Kernel) -> None:
         raise PathEnds(PathStep("nat", kernel.place, tr("the eBPF maps of Cilium were not read"), "unread"))
 
 
-def _require_conntrack(kernel: Kernel) -> None:
+def _require_conntrack(kernel: Kernel, verdict: Verdict = Verdict.DROPPED) -> None:
     if rules := kernel.firewall.notrack_rules:
-        raise kernel.firewall.loss_by(faults.NOT_TRACKED, rules[0])
+        raise kernel.firewall.loss_by(faults.NOT_TRACKED._replace(verdict=verdict), rules[0])

@@ -21,6 +21,7 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.pods import pod_netns
 from ko_tui.backend.model.facts.port_bindings import (
     PortBinding,
     PortBindings,
@@ -59,6 +60,12 @@ class PhysicalMacError(NoDestinationMacError):
 
 class ProbeNotAllowedError(PhysicalMacError):
     """Only an ARP request on the physical network could find the address, and none may be sent."""
+
+    exit_code = 3
+
+
+class UnlistedAddressError(NoDestinationMacError):
+    """OVN does not list the address, but a pod or a machine may reply to ARP or ND for it."""
 
     exit_code = 3
 
@@ -166,6 +173,15 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMa
         return _chosen(mac, tr("OVN has learned it for {address} (MAC_Binding).", address=address))
     if _has_vlan_tag(source):
         return _probe(cluster, source, address)
+    if _has_open_port(bindings, source) or read_or(False, _is_resolved, cluster, source, address):
+        raise UnlistedAddressError(
+            tr(
+                "OVN has no port with {address}, but a host on subnet {switch} may have it.",
+                address=address,
+                switch=switch,
+            ),
+            tr("Try it for real with --probe."),
+        )
     raise NoDestinationMacError(
         tr(
             "No port on subnet {switch} ({cidr}) has address {address}.",
@@ -180,6 +196,23 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMa
         ),
         title=tr("Not found"),
     )
+
+
+def _has_open_port(bindings: PortBindings, source: Endpoint) -> bool:
+    """Return whether a port of the sender's switch gets the packets for unknown addresses."""
+    own = bindings.ports.get(source.lsp)
+    return any(own and port.any_address and port.datapath == own.datapath for port in bindings.ports.values())
+
+
+def _is_resolved(cluster: Cluster, source: Endpoint, address: str) -> bool:
+    """Return whether the kernel of a pod has a MAC address for a neighbour. Raises UnreadError."""
+    if not cluster.live:
+        return False
+    from ko_tui.backend.model.facts.stack import Stack  # loads many parsers
+
+    model = current_model(cluster)
+    stack = Stack(model, source.node, pod_netns(model, source), ipaddress.ip_address(address).version)
+    return any(stack.neighbour(address, link.name).mac for link in stack.links())
 
 
 def _port_with(bindings: PortBindings, source: Endpoint, address: str) -> PortBinding | None:
