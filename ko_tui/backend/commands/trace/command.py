@@ -33,7 +33,7 @@ from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan, prepare_trace
-from ko_tui.backend.paths.trace.request import parse_other
+from ko_tui.backend.paths.trace.request import TraceRequest, parse_other
 from ko_tui.backend.paths.trace.sender_port import (
     LostAtGatewayError,
     NoCommonFamilyError,

@@ -31,6 +31,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.explain.model import PathStep
 from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
@@ -66,7 +67,8 @@ def unconfirmed_by_openflow(cluster: Cluster, lost: TraceResult) -> Finding | No
     except KoError as failure:
         error = UnreadError.of(failure, N_("OpenFlow"), lost.plan.source.node)
         return unconfirmed_drop(unread_finding(error).title, error.advice)
-    receivers = {lost.plan.destination.lsp, lost.traced.egress_port} - {""}
+    filtering_port = "" if lost.traced.reason == MISROUTED else lost.traced.egress_port
+    receivers = {lost.plan.destination.lsp, filtering_port} - {""}
     if last.end != "delivered" or receivers.isdisjoint(port.lsp for port in last.outputs):
         return None
     why = tr("The OpenFlow of {node} delivers it.", node=last.node)
