@@ -61,6 +61,6 @@ for index in range(int(count)):
 
 PROGRAM = ("python3", "-ISc", f"exec({json.dumps(_SCRIPT)})")  # no argument may contain a line break
 MAX_COUNT = 99
-HOST_NAME = r"[a-z0-9][a-z0-9.-]{0,252}"
+HOST_NAME = r"[a-z0-9][a-z0-9._-]{0,252}"
 _ADDRESS = r"[0-9]{1,3}(\.[0-9]{1,3}){3}|[0-9a-f]{0,4}:[0-9a-f:]{1,38}"
 ARGUMENTS = ("tcp|udp|icmp|a|aaaa", _ADDRESS, "[0-9]{1,5}", "[1-9][0-9]?", HOST_NAME)

@@ -17,9 +17,20 @@ NODE_DNS = "node"
 _NO_RESTART = N_("A new pod with this annotation gets no network.")
 
 
+class DnsOption(Part, frozen=True):
+    name: str = ""
+    value: str = ""
+
+
 class DnsConfig(Part, frozen=True):
     nameservers: tuple[str, ...] = ()
     searches: tuple[str, ...] = ()
+    options: tuple[DnsOption, ...] = ()
+
+
+class HostAlias(Part, frozen=True):
+    ip: str = ""
+    hostnames: tuple[str, ...] = ()
 
 
 class PodSpec(Part, frozen=True):
@@ -28,6 +39,7 @@ class PodSpec(Part, frozen=True):
     runtime_class_name: str = ""
     dns_policy: str = ""
     dns_config: DnsConfig = DnsConfig()
+    host_aliases: tuple[HostAlias, ...] = ()
 
     @property
     def resolver(self) -> str:

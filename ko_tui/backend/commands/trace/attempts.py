@@ -8,10 +8,11 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.long_running import long_command, run_long
 from ko_tui.backend.access.cluster.pods import rbac_command
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.probe import PROGRAM
-from ko_tui.backend.access.source import Cancel, ForbiddenError
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, ForbiddenError
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.paths.connection.hosts import stack_of
@@ -76,13 +77,15 @@ class Prober:
         """Return the responses to ``count`` attempts. The protocols "a" and "aaaa" are DNS queries for ``name``."""
         cluster = self._cluster
         arguments = (protocol, str(ip_address(address)), str(port), str(count), name)
-        argv = in_netns(self._stack.netns, *PROGRAM, *arguments)
+        script = long_command(in_netns(self._stack.netns, *PROGRAM, *arguments), _SECONDS)
         try:
-            run = cluster.run(cluster.cni(self._stack.node), argv, timeout=_SECONDS, cancel=self._cancel)
+            run = run_long(cluster, cluster.cni(self._stack.node), script, cancel=self._cancel)
         except ForbiddenError as error:
             command = rbac_command("probe", cluster.namespace, cluster.central_namespace)
             advice = tr("Apply the output of {command}, and move the user to its group.", command=command)
             raise ClusterError(tr("The cluster does not allow this user to run it."), advice) from error
+        if run is None:
+            raise ExecCancelledError(tr("Cancelled."))
         lines = _LINE.findall(require_success(run).stdout)
         if len(lines) != count:
             raise ClusterError(tr("The output of {program} has an unknown format.", program=PROGRAM[0]))
