@@ -246,7 +246,7 @@ FAULTS = (
     ),
     Fault(
         "one endpoint of a Service", "default/server svc/default/web tcp 80", f"{CONTROL} default/web-1",
-        "tcp dport 8080",
+        UNDELIVERED,
         [f"default/web-1: {NFT.format('input', 'tcp dport 8080 counter drop')}"], [f"default/web-1: {NO_NFT}"],
     ),
     Fault(

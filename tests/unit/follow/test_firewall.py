@@ -13,6 +13,7 @@ import pytest
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.source import Cancel, PodRef, ProgramStartError
 from ko_tui.backend.commands.follow import counter_growth
+from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS
 from ko_tui.backend.commands.follow.kernel_drops import NO_NFT, KernelDrops
 from ko_tui.backend.commands.follow.model import FAILED_READ, CapturePoint
 from ko_tui.backend.commands.follow.tunnel.causes import _check_nat
@@ -183,3 +184,15 @@ def test_a_rule_of_nftables_may_have_no_counter(port: int, counted: int | None, 
     ):
         finding = kernels_of(NodeWithoutNft(), ("b", "b")).diagnose_tunnel("b", 30, GENEVE, is_receiver=True)
     assert (finding and finding.key) == ("kernel.firewall" if is_named else None)
+
+
+@pytest.mark.parametrize(("replies", "is_lost"), [(16, True), (11, False)])
+def test_undelivered_datagrams_are_a_loss_or_a_doubt(replies: int, is_lost: bool) -> None:
+    with closing(open_model()) as session:
+        path = way(session, "default/client default/web-0 udp 9000", CLIENT, SERVER)
+        path.replies = [{(number, 0): 84 for number in range(replies)}] * 2
+        node = NodeWithoutNft()
+        node.printed[" ".join(READ_COUNTERS)] = "Ip: InReceives InDelivers\nIp: 100 50\n"
+        drops = kernels_of(node, (SERVER.name, "b", "w", "eth0"))
+        finding = drops.diagnose(SERVER.name, 32 - replies, path=path, is_certain=False)
+    assert (finding is not None, path.doubt is None) == (is_lost, is_lost)

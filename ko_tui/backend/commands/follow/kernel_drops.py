@@ -161,7 +161,7 @@ class KernelDrops:
         )
         if finding is None or is_lost or finding.severity is not Severity.UNKNOWN:
             return finding
-        path.doubt = replace(finding, title=tr("Some packets may be lost. {why}", why=finding.title))
+        path.doubt = possible_loss(finding)
         return None
 
     def _report_missing_nft(self, name: str) -> None:
@@ -178,10 +178,14 @@ class KernelDrops:
         """Return that a pod's kernel drops the packets by a rule that was not read, if IP did not deliver them."""
         count = growth.get(UNDELIVERED, 0)
         is_pod = bool(self.stacks[name].netns)
-        is_dropped = is_pod and 0 < lost <= count and _are_undelivered(path, lost, count, growth[DELIVERED])
-        if is_dropped or not (is_pod and path and path.refused):
+        finding = cause("undelivered", name=name, count=count) if is_pod and 0 < lost <= count else None
+        if finding and not _are_undelivered(path, lost, count, growth[DELIVERED]):
+            if path and _lacks_some_udp_replies(path):
+                path.doubt = possible_loss(finding)
+            finding = None
+        if finding or not (is_pod and path and path.refused):
             self._report_missing_nft(name)
-        return cause("undelivered", name=name, count=count) if is_dropped else None
+        return finding
 
     def check_pod_mtu(self, name: str, node_side_mtu: int) -> Finding | None:
         """Return a finding if a pod failed to send packets, and has a larger MTU than the node's end of its veth."""
@@ -255,6 +259,17 @@ class KernelDrops:
                     0, (near, stacks[near].route_now(tunnel_address(self.cluster, far)).interface)
                 )
         return [(name, interface) for name, interface in interfaces if interface]
+
+
+def possible_loss(finding: Finding) -> Finding:
+    """Return a cause as a doubt, since its counter may have counted other packets."""
+    return replace(
+        finding, severity=Severity.UNKNOWN, title=tr("Some packets may be lost. {why}", why=finding.title)
+    )
+
+
+def _lacks_some_udp_replies(path: PathCapture) -> bool:
+    return path.packet.protocol is Protocol.UDP and not path.refused and any(path.replies)
 
 
 def _are_undelivered(path: PathCapture | None, lost: int, undelivered: int, delivered: int) -> bool:

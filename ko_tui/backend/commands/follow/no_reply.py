@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from functools import partial
 
-from msgspec.structs import replace
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.follow.evidence import LossEvidence, check_for_path, known_cause
+from ko_tui.backend.commands.follow.kernel_drops import possible_loss
 from ko_tui.backend.commands.follow.model import ENOUGH, PLACEHOLDER_MAC, PathCapture, cause
 from ko_tui.backend.commands.follow.netns_checks import check_addresses, check_receiver_settings, check_route
 from ko_tui.backend.commands.follow.prediction import FROM_TRACE, predict_drop
@@ -18,7 +17,6 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.objects.readiness import NatUnready
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
-from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol
 from ko_tui.ovn.verdict import Verdict
@@ -50,11 +48,7 @@ def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -
     if is_one_way:
         # Fewer drops than requests may be of these packets or of others.
         if partly := diagnose(capture_tolerance(max(requests, ENOUGH)) + 1):
-            path.doubt = replace(
-                partly,
-                severity=Severity.UNKNOWN,
-                title=tr("Some packets may be lost. {why}", why=partly.title),
-            )
+            path.doubt = possible_loss(partly)
         # Frames for another MAC address are ignored without a counter.
         return check_addresses(stacks, server.owner, reply.source)
     return (
