@@ -221,3 +221,8 @@ def test_address_that_ovn_does_not_list_can_be_probed(lab: RunningLab) -> None:
     with changed(lab, "default/multi-peer: ip addr add 10.16.0.201/16 dev eth0", ""):
         assert trace(lab, f"{target} --probe")["outcome"] == "delivered"
         assert trace(lab, target)["outcome"] == "not_checked"
+
+
+@pytest.mark.parametrize("address", ["172.18.0.3", "100.64.0.3"])
+def test_address_of_a_node_is_that_node_as_the_source(lab: RunningLab, address: str) -> None:
+    assert trace(lab, f"{POD} --probe", address)["outcome"] == "delivered"

@@ -98,6 +98,7 @@ def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> I
         yield Unfolded(commands)
     else:
         yield Unfolded(commands[1:])  # without the blank line before them
+    if explained.stages and not query.verbose:
         yield [
             (tr("-v also prints the {count} stages and the commands.", count=len(explained.stages)), "dim")
         ]

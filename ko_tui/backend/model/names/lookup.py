@@ -206,9 +206,7 @@ def owner_of_port(cluster: Cluster, port: str, datapaths: Collection[str] = ()) 
 def find_source(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     """Return the pod, attachment NIC, VM or node that sends a packet. See :func:`find_endpoint`."""
     if is_address(text):
-        return owner_of_address(cluster, text.strip("[]"), namespace) or find_endpoint(
-            cluster, text, namespace
-        )
+        return _sender_with(cluster, find_endpoint(cluster, text, namespace), namespace)
     endpoint = None if text.startswith(_SERVICE_PREFIXES) else find_endpoint(cluster, text, namespace)
     if endpoint is None or endpoint.kind == "service":
         raise UsageError(tr("A Service cannot send a packet."), tr("Specify one of its pods as the source."))
@@ -220,6 +218,14 @@ def find_source(cluster: Cluster, text: str, namespace: str) -> Endpoint:
             advice = tr("Find the reason: ko-tui why {key}", key=endpoint.key)
         raise NotTraceableError(tr("{key}: {why}", key=endpoint.key, why=endpoint.why_untraceable), advice)
     return endpoint
+
+
+def _sender_with(cluster: Cluster, address: Endpoint, namespace: str) -> Endpoint:
+    """Return the pod or node that has an address, or else the address itself."""
+    pod = owner_of_address(cluster, address.name, namespace)
+    if pod and pod.host_network:
+        return _node(cluster, pod.node)
+    return pod or read_or(None, node_with_address, cluster, address.name) or address
 
 
 def find_endpoint(cluster: Cluster, text: str, namespace: str, *, prefer_service: bool = False) -> Endpoint:
