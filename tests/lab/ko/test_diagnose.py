@@ -72,13 +72,21 @@ def release_1_12(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr(running_lab.image, "release", (1, 12))
 
 
-def test_six_groups_of_every_node(running_lab: RunningLab, line: CommandLine) -> None:
+def test_the_groups_of_every_node(running_lab: RunningLab, line: CommandLine) -> None:
     done = line(running_lab, "env-check", "--json")
     assert done.status == 0
     found = json.loads(done.out)["checks"]
     for name in NAMES:
         groups = [group(c) for c in found if c["object"] == name]
-        assert list(dict.fromkeys(groups)) == ["cni", "ipv4", "checksum", "dns", "firewall", "geneve"]
+        assert list(dict.fromkeys(groups)) == [
+            "cni",
+            "kernel",
+            "ipv4",
+            "checksum",
+            "dns",
+            "firewall",
+            "geneve",
+        ]
     assert {c["evidence"] for c in found if group(c) == "geneve"} == {"Open vSwitch is listening"}
     assert {c["severity"] for c in found if group(c) == "cni"} == {"skipped"}  # the directory is not mounted
 

@@ -64,7 +64,7 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
 
 
 def _is_only_unchecked(result: TraceResult) -> bool:
-    """Return whether a trace lacks a verdict for a reason that is no cause of a loss."""
+    """Return whether a trace lacks a verdict for a reason that does not explain a loss."""
     key = result.diagnosis.of_packet.key
     is_unread = result.diagnosis.is_by_flows or key.startswith(_OF_KERNEL) or key == SERVICE_SUMMARY
     return key in _DOUBTS or (is_unread and result.explained.verdict is Verdict.UNKNOWN)
