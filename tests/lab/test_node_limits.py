@@ -254,4 +254,4 @@ def test_reach_gives_no_tick_if_the_interfaces_could_not_be_read(
         results = reach(
             session, TraceRequest("everybody", "default/server"), is_source=lambda end: end.name != "underlay"
         )
-    assert {result.reached for result in results} == {None, False}
+    assert {result.reached for result in results} == {None}

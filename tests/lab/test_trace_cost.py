@@ -66,7 +66,8 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
             report = session.report(DROPPED)
             assert report.ok is False and "network_policy" in keys(report)
             assert report.trace.flows.decided_since
-            assert session.delayed.round_trips <= 15, session.delayed.timeline()
+            # The last six confirm the drop in the OpenFlow of both nodes.
+            assert session.delayed.round_trips <= 21, session.delayed.timeline()
             (witness,) = session.pods_that_ran("ovn-trace")
             assert witness != session.leader("sb").pod
             nodes = {pod.name: Pod(pod).node for pod in session.app_pods("ovs")}

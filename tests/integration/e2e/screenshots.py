@@ -73,7 +73,7 @@ def main(directory: Path) -> None:
                 terminal.keys(":")
                 terminal.type("trace default/server prod/api-6b9f7 tcp 80")
                 terminal.keys("Enter")
-                terminal.wait("Dropped", "set in table", "stages", "now ·")
+                terminal.wait("Blocked", "set in table", "stages", "now ·")
                 shot(terminal, directory / f"dropped-{size}.svg", "ko-tui: a dropped packet", width)
                 terminal.keys("w")
                 terminal.wait("› why not: ls_out_acl")

@@ -427,7 +427,7 @@ async def test_a_stopped_trace_leaves_one_in_its_fields(
 ) -> None:
     async with running() as driven:
         screen = await in_builder(driven)
-        screen.ko.trace_history.add("default/somebody -> 10.0.0.1 tcp 1", verdict="dropped")
+        screen.ko.trace_history.add("default/somebody -> 10.0.0.1 tcp 1", outcome="fails")
         monkeypatch.setattr(
             "ko_tui.screens.trace.builder.trace_whole_path", lambda *_, cancel: cancel.wait(20)
         )

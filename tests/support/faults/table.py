@@ -156,7 +156,7 @@ FAULTS = (
         ["default/client: ip neigh del 10.16.0.12 dev eth0"],
     ),
     Fault(
-        "changed MAC of the client", "default/server default/web-0 icmp", "", "port security",
+        "changed MAC of the client", "default/server default/web-0 icmp", "", "Port security",
         ["default/server: ip link set eth0 address 0a:00:00:00:00:77"],
         ["default/server: ip link set eth0 address {mac:server.default}"],
     ),

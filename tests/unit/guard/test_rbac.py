@@ -180,8 +180,7 @@ def test_names_and_groups_can_be_chosen(capsys: pytest.CaptureFixture[str]) -> N
     assert main(["--kube-ovn-namespace", "net-system", "rbac", "--operator", "--group", "it's ops"]) == 0
     loaded = list(yaml.safe_load_all(capsys.readouterr().out))
     kinds = [o["kind"] for o in loaded]
-    assert kinds[:4] == ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"]
-    assert {item["metadata"]["name"] for item in loaded[4:]} == {"ko-tui-operator-nft"}
+    assert kinds == ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"]
     assert loaded[2]["metadata"]["namespace"] == loaded[3]["metadata"]["namespace"] == "net-system"
     assert loaded[1]["subjects"][0]["name"] == "it's ops"
 

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.ports import nic_of_port
 from ko_tui.backend.model.names.lookup import node_with_address, owner_of_address
-from ko_tui.backend.network.services.proxy import ServiceProxy
+from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.expectations import check_exit, check_translated
 from ko_tui.backend.paths.connection.hosts import Host, Hosts
@@ -59,6 +59,13 @@ class Walk:
             with noting(tr(faults.AFTER_SYN)):
                 self._hosts.pass_ack()
                 self.legs.pass_ack()
+        if not self.record.finding and installed_proxy(self._model.cluster) is ServiceProxy.CILIUM:
+            self.record.add(
+                "firewall",
+                self._plan.source.display_key,
+                tr("the eBPF maps of Cilium were not read"),
+                "unread",
+            )
         return self
 
     def _start(self, client: Host) -> tuple[Host, Routed]:

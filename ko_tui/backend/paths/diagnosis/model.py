@@ -135,6 +135,7 @@ class Diagnosis(Struct, frozen=True):
         """
         deciding = self.deciding
         is_by_flows = self.is_by_flows
+        causes = (self.of_packet, *self.causes) if deciding.key == UNCONFIRMED else self.causes
         return replace(
             flows,
             verdict=deciding.verdict,
@@ -144,7 +145,7 @@ class Diagnosis(Struct, frozen=True):
             rule_verdict=None if is_by_flows else self.of_packet.verdict,
             reason=flows.reason if is_by_flows else self.of_packet.title,
             decided=flows.decided if is_by_flows else "",
-            cause=_lines([cause.title for cause in self.causes]),
+            cause=_lines([cause.title for cause in causes]),
             cause_object=self.cause_object,
             skips_policy=any(SKIPS_POLICY in note.facts for note in self.notes),
             notes=[note_text(note) for note in self.notes],

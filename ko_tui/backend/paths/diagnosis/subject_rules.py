@@ -20,7 +20,6 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available
 from ko_tui.backend.network.nodes.daemons import (
-    Behind,
     Disconnected,
     FlowsRejected,
     NoFlows,
@@ -66,7 +65,7 @@ def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:
     if any(isinstance(problem, (NoFlows, UserspaceSwitchStopped)) for problem in problems):
         return None
     for problem in problems:
-        if isinstance(problem, (Silent, Disconnected, Paused, Stuck, Behind, FlowsRejected)):
+        if isinstance(problem, (Silent, Disconnected, Paused, Stuck, FlowsRejected)):
             finding = path_finding(problem, Verdict.DROPPED, model.namespace)
             return unconfirmed_drop(finding.title, finding.next_step)
     for error in result.errors:
