@@ -235,7 +235,12 @@ class KeyBar(Bar):
         entries = [(key, f" {tr(label)}") for key, label in hints]
         if not typing_hints:
             room = self.room - sum(cell_len(key + label) + 2 for key, label in entries)
-            entries += map(self._key_and_label, self._fitting(self._labelled_bindings(), room))
+            others = [
+                binding
+                for binding in self._labelled_bindings()
+                if self._key_and_label(binding) not in entries
+            ]
+            entries += map(self._key_and_label, self._fitting(others, room))
         pieces: list[Piece] = []
         for key, label in entries:
             pieces += [(" ", ""), (key, "head"), (f"{label} ", "dim")]

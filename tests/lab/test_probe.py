@@ -51,6 +51,7 @@ def udp_server(lab: RunningLab, port: int) -> socket.socket:
         (POD, "delivered", "delivered"),
         (WEB, "delivered", "delivered"),
         ("fd00:10:16::d icmp", "delivered", "delivered"),
+        ("127.0.0.1 tcp 7070", "delivered", "delivered"),
         ("10.16.0.1 icmp", "delivered", "delivered"),
         ("198.51.100.7 tcp 7070", "allowed", "delivered"),
         ("default/vm1 icmp", "allowed", "delivered"),
@@ -226,3 +227,22 @@ def test_address_that_ovn_does_not_list_can_be_probed(lab: RunningLab) -> None:
 @pytest.mark.parametrize("address", ["172.18.0.3", "100.64.0.3"])
 def test_address_of_a_node_is_that_node_as_the_source(lab: RunningLab, address: str) -> None:
     assert trace(lab, f"{POD} --probe", address)["outcome"] == "delivered"
+
+
+@pytest.mark.parametrize("target", ["vpc2/tenant-b tcp 7070 --probe", "default/web-1 tcp 81 --ovs"])
+def test_further_evidence_does_not_hide_a_certain_failure(lab: RunningLab, target: str) -> None:
+    assert trace(lab, target, "default/client")["outcome"] == "fails"
+
+
+@pytest.mark.parametrize(("target", "error"), [("DROP", "ETIME"), ("REJECT --reject-with tcp-reset", "")])
+def test_loss_after_the_syn_fails(lab: RunningLab, target: str, error: str) -> None:
+    change = f"{SERVER}: iptables -A INPUT -p tcp -m conntrack --ctstate ESTABLISHED -j {target}"
+    with changed(lab, change, f"{SERVER}: iptables -F"):
+        assert not connects(lab, POD)
+        probed = trace(lab, f"{POD} --probe")
+    assert probed["outcome"] == "fails" and error in probed["attempt"]["error"]
+
+
+def test_packet_from_an_underlay_is_last_seen_on_the_physical_network(lab: RunningLab) -> None:
+    probed = trace(lab, f"{POD} --probe", "default/underlay")
+    assert probed["findings"][0]["facts"]["last_seen"]["kind"] == "outside"

@@ -126,9 +126,10 @@ def _table_line(node_pass: NodePass, lookup: TableLookup | None, width: int, cou
         "parts": (signs.bad, "bad"),
     }
     rule = lookup.rule
+    is_drop = node_pass.end == "dropped" and lookup is node_pass.lookups[-1]
     match = tr("no flow matches") if rule.no_match else rule.match or tr("any packet")
     line: Line = [
-        by_fit.get(lookup.fit, (signs.down, "dim")),
+        by_fit.get("parts" if is_drop else lookup.fit, (signs.down, "dim")),
         (f"  {rule.table:>3} ", "dim"),
         (f"{one_line(lookup.stage or lookup.bridge):<23} ", "dim" if lookup.fit == "quiet" else "name"),
         *counts,

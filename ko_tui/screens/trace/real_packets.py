@@ -46,6 +46,8 @@ class RealPackets:
         except KoError as error:
             self._screen.notices.show_error(error)
             return False
+        if TOPIC in self._screen.tasks:
+            self._screen.notices.warn(tr("A probe or capture is running. Press Ctrl+C to stop it."))
         return TOPIC not in self._screen.tasks
 
     def _probe(self, traced: TraceResult) -> None:
@@ -54,11 +56,9 @@ class RealPackets:
         def probe(session: Cluster, cancel: Cancel) -> TraceResult:
             from ko_tui.backend.commands.trace.probe import with_probe  # loads the parsers of a kernel
 
-            return with_probe(session, traced, cancel, lambda text: screen.report_progress(cancel, text))
+            return with_probe(session, traced, cancel, lambda failed: screen.report_progress(cancel, failed))
 
-        screen.run_task(
-            TOPIC, probe, self._show, label=tr("probing"), on_progress=self._show_progress, cleans_up=True
-        )
+        screen.run_task(TOPIC, probe, self._show, label=tr("probing"), on_progress=self._show, cleans_up=True)
 
     def _follow(self, traced: TraceResult) -> None:
         screen = self._screen
@@ -90,5 +90,10 @@ class RealPackets:
             self._screen.show_result(with_counts(self._screen.result, progress))
 
     def _show(self, result: TraceResult) -> None:
-        self._screen.notices.clear()
-        self._screen.show_result(replace(result, datapath=self._screen.result.datapath))
+        screen = self._screen
+        screen.notices.clear()
+        if result.works and result.diagnosis.find({"probe.differs"}):
+            screen.notices.show(tr("If the cluster has changed, press r to trace again."))
+        if result.attempt:
+            screen.failed_probe = result.diagnosis.deciding if result.works is False else None
+        screen.show_result(replace(result, datapath=screen.result.datapath))

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from textual.widget import Widget
 from textual.widgets import Static
 
+from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.backend.paths.trace.service import with_endpoint
@@ -139,7 +140,10 @@ class TraceScreen(VerdictScreen):
         keys = self.first_keys()
         registers = f"{keys.get('setter', '')} {keys.get('reader', '')}"
         hints = [(keys.get("unfold", ""), tr("unfold")), (registers, tr("register"))]
-        can_probe = self.session and self.session.live and self.result.plan.can_be_probed
+        if self.result.failed_reply:
+            hints.insert(0, (keys.get("reply", ""), tr("reply")))
+        may_send = self.session and self.session.live and self.session.options.mode != STRICT
+        can_probe = may_send and self.result.plan.can_be_probed
         return [(keys.get("probe", ""), tr("probe")), *hints] if can_probe else hints
 
     def crumbs(self) -> Sequence[str]:
@@ -167,6 +171,8 @@ class TraceScreen(VerdictScreen):
         """Update the path too. The stages stay, unless a kernel sends another packet than was traced."""
         has_same_stages = result.flows.trace is self.result.flows.trace
         super().show_result(result)
+        if result.failed_reply:  # for its hint
+            self.refresh_bindings()
         if has_same_stages:
             self.trace_view.extend(WholePath(result, self.stages.rail.shows_tables))
         else:
@@ -347,6 +353,13 @@ class TraceScreen(VerdictScreen):
             self.trace_view.extend(WholePath(self.result))
         else:
             self.with_datapath(lambda _: self._unfold_tables())
+
+    async def action_back(self) -> None:
+        """Fold the OpenFlow tables first, if the cursor is in them."""
+        if self.stages.current_row.table and not self.stages.filter.text:
+            self.action_openflow()
+        else:
+            await super().action_back()
 
     def _unfold_tables(self) -> None:
         path = WholePath(self.result, shows_tables=True)

@@ -10,12 +10,15 @@ from typing import TYPE_CHECKING
 from textual.widgets import Static
 
 from ko_tui.backend.commands.trace.command import with_openflow, with_round_trip
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
@@ -47,6 +50,7 @@ class VerdictScreen(BaseScreen):
         super().__init__()
         self.result = result
         self.previous_result: TraceResult | None = None  # before the trace was repeated
+        self.failed_probe: Finding | None = None  # the verdict of the last one
         self._completed = result  # the whole connection, without real packets
         self._waiting: Callable[[TraceResult], None] | None = None
 
@@ -83,7 +87,9 @@ class VerdictScreen(BaseScreen):
         def add(checked: TraceResult) -> None:
             datapath = self.result.datapath  # it may have arrived meanwhile
             self._completed = checked
-            self.show_result(with_openflow(checked, datapath) if datapath else checked)
+            self.show_result(
+                self._after_failed_probe(with_openflow(checked, datapath) if datapath else checked)
+            )
             then()
             if self._waiting:
                 self._waiting(checked)
@@ -95,6 +101,15 @@ class VerdictScreen(BaseScreen):
             return checked
 
         self.run_task("way-back", check, add, label=tr("reading the whole path"))
+
+    def _after_failed_probe(self, result: TraceResult) -> TraceResult:
+        """Return a new trace as not checked if it passes, since the last probe may have seen what it cannot."""
+        if self.failed_probe is None or not result.works:
+            return result
+        title = tr("The last probe failed, and was not repeated: {why}", why=self.failed_probe.title)
+        return result.decided_by(
+            verdict_finding("probe.outdated", Verdict.UNKNOWN, title, tr("Try it for real with --probe."))
+        )
 
     def add_drop_reason(self) -> None:
         """Find out in the background which flow nearly allowed a dropped packet."""

@@ -4,7 +4,8 @@ Its arguments are PROTOCOL ADDRESS PORT COUNT NAME. It starts COUNT attempts, 40
 seconds. An attempt is a TCP handshake, or up to three pings, DNS queries for NAME or empty UDP datagrams.
 For each attempt, it prints ``RESULT MILLISECONDS LOCAL_PORT [REPLY]``. RESULT is "ok", the
 name of an errno, or "local" if a socket in the same namespace accepted the first connection. REPLY is that to a DNS
-query, in hex.
+query, in hex. ETIME means that the FIN after a handshake is not acknowledged by the fourth second: the socket stays
+in FIN-WAIT-1, LAST-ACK or CLOSING.
 """
 
 from __future__ import annotations
@@ -39,6 +40,15 @@ def is_local(own):
  peer = ("%08X:%04X" % (*struct.unpack("I", s.inet_pton(family, own[0])[-4:]), own[1]))
  files = filter(os.path.exists, ("/proc/net/tcp", "/proc/net/tcp6"))
  return any(row.split()[2].endswith(peer) for file in files for row in open(file))
+def is_stalled(sock, end):
+ try:
+  sock.shutdown(s.SHUT_WR)
+ except OSError:
+  return False
+ while sock.getsockopt(6, s.TCP_INFO, 1)[0] in (4, 9, 11):
+  if time.monotonic() > end:
+   return True
+  time.sleep(0.01)
 def attempt(index, sock):
  start, result, reply = time.monotonic(), "ok", ""
  sock.settimeout(3 if kind == "tcp" else 0.1)
@@ -51,6 +61,8 @@ def attempt(index, sock):
  elapsed, own = time.monotonic() - start, sock.getsockname()
  if (kind, result, index) == ("tcp", "ok", 0) and is_local(own):
   result = "local"
+ if (kind, result) == ("tcp", "ok") and is_stalled(sock, start + 4):
+  result = "ETIME"
  sock.close()
  os.write(1, f"{result} {elapsed * 1000:.1f} {own[1]} {reply}\\n".encode())
 types = {"tcp": (s.SOCK_STREAM,), "icmp": (s.SOCK_RAW, 58 if v6 else 1)}

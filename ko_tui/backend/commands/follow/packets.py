@@ -198,6 +198,8 @@ def _conclude(paths: Sequence[PathCapture], nodes: WatchedNodes, rate: SampleRat
         path.notes = list(dict.fromkeys([*_trace_notes(path), *cluster_notes, *_capture_notes(path, rate)]))
         if path.loss is None and (finding := _check_source(path, nodes)):
             path.loss = Gap().caused_by(finding)
+        if path.loss is None and path.sent and path.result.diagnosis.reaches_other_host:
+            path.loss = Gap().caused_by(path.result.diagnosis.of_packet)
         if path.loss is None:
             path.unexpected_delivery = explain_unexpected_delivery(evidence.cluster, path, evidence.cancel)
             path.notes += _node_notes(path, nodes)

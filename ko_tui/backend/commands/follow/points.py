@@ -16,6 +16,7 @@ from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.model.packets.targets import find_capture_target
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import gateway_behind, interface_to
+from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import in_networks
@@ -78,7 +79,7 @@ def _last_point(cluster: Cluster, path: PathCapture) -> CapturePoint | None:
     )
     if receiver is None:
         return None
-    if not receiver.lsp:
+    if not receiver.lsp or path.result.diagnosis.find({BEHIND_NODES}):
         return _exit_point(path, receiver)
     if receiver.kind != "node":
         return _gateway_exit_point(cluster, path, receiver) or _point_of(cluster, receiver)

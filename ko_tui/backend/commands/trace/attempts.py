@@ -26,6 +26,7 @@ _API_NAME = "kubernetes.default.svc.cluster.local"  # cluster DNS does not forwa
 _LINE = regex(r"(?m)^(ok|local|E[A-Z]+) (\d+\.\d) (\d+) ((?:[0-9a-f]{2})*)$")
 _ERRORS = {
     TIMED_OUT: N_("no reply in 3 s"),
+    "ETIME": N_("connected, but later packets get no reply"),
     "ECONNREFUSED": N_("connection refused"),
     "ECONNRESET": N_("connection reset"),
     "EHOSTUNREACH": N_("no route to host"),

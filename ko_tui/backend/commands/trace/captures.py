@@ -75,7 +75,11 @@ def _unexplained(path: PathCapture) -> Finding:
     elif path.refused:
         last = max(index for index in path.watched if path.requests[index])
         gap = Gap(last, "request", sent, sent)
-        title = tr("It is refused there.")
+        title = (
+            tr("The host outside refuses it.")
+            if path.points[last].kind == "outside"
+            else tr("It is refused there.")
+        )
     else:
         gap = Gap(0, "reply", sent, sent)
         title = tr("The cause was not found.")

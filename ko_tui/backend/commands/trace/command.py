@@ -193,7 +193,7 @@ def _probed(cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Fro
     from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
 
     with frontend.interruptible(tr("stopping")):
-        return with_probe(cluster, result, cancel, frontend.note)
+        return with_probe(cluster, result, cancel, lambda failed: frontend.note(failed.whole.headline))
 
 
 def _untraced(cluster: Cluster, request: TraceRequest, error: NoDestinationMacError) -> TraceResult:
@@ -220,7 +220,8 @@ def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel, frontend:
 def with_openflow(result: TraceResult, datapath: DatapathTrace) -> TraceResult:
     """Return a trace with that of the nodes' OpenFlow. Where they differ, the nodes decide the verdict."""
     diagnosis = result.packet_diagnosis
-    if datapath.findings and not (result.attempt or diagnosis.find({NODE_DIFFERS, UNCONFIRMED})):
+    is_decided = result.attempt or (result.works is False and not diagnosis.is_by_flows)
+    if datapath.findings and not (is_decided or diagnosis.find({NODE_DIFFERS, UNCONFIRMED})):
         last = datapath.passes[-1]
         verdict = Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN
         diagnosis = diagnosis.preceded_by(

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from ipaddress import ip_address
 
 from msgspec.structs import replace
 
@@ -16,7 +17,7 @@ from ko_tui.backend.commands.trace.attempts import TIMED_OUT, Prober, Response, 
 from ko_tui.backend.commands.trace.captures import observed_loss, with_counts
 from ko_tui.backend.commands.trace.resolver import look_up
 from ko_tui.backend.model.facts.iptables import read_iptables
-from ko_tui.backend.model.finding import Finding, OnText
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.connection.hosts import stack_of
@@ -33,14 +34,18 @@ from ko_tui.util.regex import regex
 ATTEMPTS_PER_ENDPOINT = 6  # an endpoint is then missed in less than 1 of 400 probes
 _PROXY_ACCEPTED = N_("A proxy, such as a sidecar, accepted the probe. Its own connection was not tested.")
 _ON_OWNER = regex(r"-m (owner|cgroup)|\b(skuid|skgid|cgroupv2|uidrange)\b")
+OnFailure = Callable[[TraceResult], None]
+"""Gets the result of a failed attempt, before that is repeated under captures."""
 _KINDS: dict[Verdict | None, StepKind] = {Verdict.DELIVERED: "plain", Verdict.DROPPED: "drop"}
 
 
-def with_probe(cluster: Cluster, result: TraceResult, cancel: Cancel, on_text: OnText) -> TraceResult:
+def with_probe(cluster: Cluster, result: TraceResult, cancel: Cancel, on_failure: OnFailure) -> TraceResult:
     """Return the trace of a whole connection with the verdict of real attempts. Raises UsageError."""
     plan = result.plan
     advice = tuple(step for step in result.packet_diagnosis.next_steps if step.key != OFFER_PROBE)
     result = replace(result, packet_diagnosis=replace(result.packet_diagnosis, next_steps=advice))
+    if cluster.is_past:
+        raise UsageError(tr("A probe cannot run in the past."), tr("Omit --at."))
     if not plan.can_be_probed:
         raise UsageError(
             tr("A probe cannot send this packet: {line}", line=plan.request.line()),
@@ -49,7 +54,7 @@ def with_probe(cluster: Cluster, result: TraceResult, cancel: Cancel, on_text: O
     try:
         prober = Prober(cluster, plan.client, cancel)
         lookup = look_up(cluster, plan, prober) if plan.request.hostname else None
-        probed = _Probe(cluster, result, prober, cancel, on_text).run()
+        probed = _Probe(cluster, result, prober, cancel, on_failure).run()
     except KoError as failure:
         error = UnreadError.of(failure, N_("probe"))
         title = tr("The probe did not run. {why}", why=error.what)
@@ -75,13 +80,13 @@ class _Probe:
     """The attempts for one trace. The methods raise KoError."""
 
     def __init__(
-        self, cluster: Cluster, result: TraceResult, prober: Prober, cancel: Cancel, on_text: OnText
+        self, cluster: Cluster, result: TraceResult, prober: Prober, cancel: Cancel, on_failure: OnFailure
     ) -> None:
         self._cluster = cluster
         self._result = result
         self._prober = prober
         self._cancel = cancel
-        self._on_text = on_text
+        self._on_failure = on_failure
         self._address, port = split_port(result.plan.dialled)
         self._port = int(port or 0)
         protocol = result.plan.packet.protocol
@@ -98,8 +103,11 @@ class _Probe:
         is_only_evidence = result.works is False and _confirmed(self._result).works is not False
         place = result.diagnosis.deciding.facts.get("place", "") if is_only_evidence else ""
         step = PathStep("probe", place, self._summary(), "drop" if is_only_evidence else "plain")
-        steps = [other for other in result.flows.steps_after if other.part != "wire" or self._is_silent]
-        flows = replace(result.flows, steps_after=[*steps, step])
+        before, after = (
+            [other for other in steps if other.part != "wire" or self._is_silent]
+            for steps in (result.flows.steps_before, result.flows.steps_after)
+        )
+        flows = replace(result.flows, steps_before=before, steps_after=[*after, step])
         notes = (warning_note("probe.limit", limit) for limit in self._limits if limit not in result.headline)
         return replace(result, flows=flows, attempt=attempt).with_later_notes(*notes)
 
@@ -150,6 +158,12 @@ class _Probe:
 
     def _after_success(self) -> TraceResult:
         result = self._result
+        if result.diagnosis.reaches_other_host:
+            self._limits.append(tr("Another host with this address replied to the probe."))
+            return result
+        if result.diagnosis.of_packet.facts.get("is_after_syn"):
+            self._limits.append(tr("The probe does not notice a reset after the handshake."))
+            return result
         missed = self._missed_endpoints()
         if any(map(result.flows.endpoints.get, missed)) and result.whole.verdict is Verdict.PARTLY:
             return result
@@ -161,6 +175,7 @@ class _Probe:
         client = result.plan.client
         targets = (self._address, *(split_port(endpoint)[0] for endpoint in result.service_endpoints))
         may_be_local = client.kind == "node" or not set(targets).isdisjoint(client.ips)
+        may_be_local |= ip_address(self._address).is_loopback
         is_local = any(response.result == "local" for response in self._responses)
         return (is_local and not may_be_local) or any(step.part == "proxy" for step in result.flows.steps)
 
@@ -180,6 +195,7 @@ class _Probe:
     def _missed_endpoints(self) -> Sequence[str]:
         """Return the endpoints of a Service for which conntrack shows no attempt, and note that limit."""
         endpoints = self._result.service_endpoints
+        own = [choice.address for choice in self._result.choices if choice.is_sender]  # not shown there
         if len(endpoints) < 2:
             return ()
         by_port = read_or(None, tracked_endpoints, self._cluster, self._result.plan) or {}
@@ -188,7 +204,7 @@ class _Probe:
             self._limits.append(
                 tr("The probe may not have reached all {count} endpoints.", count=len(endpoints))
             )
-        elif len(hit) < len(endpoints):
+        elif len(hit) + len(own) < len(endpoints):
             self._limits.append(
                 tr("The probe was seen at {hit} of {count} endpoints.", hit=len(hit), count=len(endpoints))
             )
@@ -211,14 +227,16 @@ class _Probe:
 
     def _capture(self, result: TraceResult) -> tuple[TraceResult, Finding | None]:
         """Repeat the attempt under captures. Return the trace with their counts, and the loss that they show."""
-        self._on_text(tr("{why}; repeating the attempt under packet captures", why=self._summary()))
+        title = tr("{why}; repeating the attempt under packet captures", why=self._summary())
+        verdict = Verdict.UNKNOWN if self._is_silent else Verdict.DROPPED
+        self._on_failure(result.decided_by(verdict_finding("probe.failed", verdict, title)))
         count = min(max(ENOUGH + 2, 2 * len(self._responses)), MAX_COUNT)
         try:
             paths = follow(self._cluster, result, connect=lambda: self._send(count), cancel=self._cancel)
         except KoError as failure:
-            self._limits.append(
-                tr("The packets could not be captured: {why}", why=UnreadError.of(failure, "").what)
-            )
+            self._limits.append(tr("The packets could not be captured: {why}", why=failure.what))
+            return result, None
+        if self._cancel.cancelled:
             return result, None
         return with_counts(result, paths), observed_loss(paths, has_failed=not self._is_silent)
 

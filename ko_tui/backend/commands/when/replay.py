@@ -135,7 +135,7 @@ def trace_on_state(
     text = result.whole.headline
     if return_path is not None:
         traces.append(return_path.result)
-        text = return_path.why or text
+        text = return_path.loss.title if return_path.loss else text
     works = replace(result, return_path=return_path).works
     if works and result.diagnosis.find({"not_balanced"}):
         works = None  # it depends on whether the Service had endpoints then

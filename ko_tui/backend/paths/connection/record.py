@@ -125,13 +125,14 @@ def _of_reply(finding: Finding) -> Finding:
 
 
 @contextmanager
-def noting(sentence: str) -> Iterator[None]:
-    """Add a sentence to the finding with which the block ends the path."""
+def noting(sentence: str, **facts: object) -> Iterator[None]:
+    """Add a sentence and facts to the finding with which the block ends the path."""
     try:
         yield
     except PathEnds as end:
         if end.finding:
-            end.finding = replace(end.finding, title=join(" ", (sentence, end.finding.title)))
+            title = join(" ", (sentence, end.finding.title))
+            end.finding = replace(end.finding, title=title, facts={**end.finding.facts, **facts})
         raise
 
 

@@ -157,7 +157,7 @@ def _check_ack(leg: TraceResult) -> None:
     """Look only for foreign flows. The logical ones depend on conntrack, and the simulator has passed them."""
     trace = trace_datapath(leg.model.cluster, leg, seconds=SECONDS)
     if any(is_foreign(lookup) and "tcp_flags" in lookup.rule.match for lookup in trace.passes[-1].lookups):
-        with noting(tr(AFTER_SYN)):
+        with noting(tr(AFTER_SYN), is_after_syn=True):
             _check_end(leg, trace)
 
 

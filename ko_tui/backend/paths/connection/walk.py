@@ -56,7 +56,7 @@ class Walk:
             if receiver is not client or reply.origin != self._request.target:
                 raise faults.WRONG_REPLY.at(receiver.name, source=reply.origin, expected=self._request.target)
             self.record.is_reply = False
-            with noting(tr(faults.AFTER_SYN)):
+            with noting(tr(faults.AFTER_SYN), is_after_syn=True):
                 self._hosts.pass_ack()
                 self.legs.pass_ack()
         if not self.record.finding and installed_proxy(self._model.cluster) is ServiceProxy.CILIUM:

@@ -111,6 +111,11 @@ class Diagnosis(Struct, frozen=True):
         cause = self.cause_object or self.of_packet.cause
         return not is_outdated and is_blocked_by_policy(self.reason_key, cause)
 
+    @property
+    def reaches_other_host(self) -> bool:
+        """Whether another host than the destination may reply, because it has the same address."""
+        return self.of_packet.key in ("other_vpc", "other_port", "ended", "kernel.own_address")
+
     def find(self, keys: Collection[str]) -> Finding | None:
         """Return the first finding with one of these keys."""
         return next((finding for finding in self.findings if finding.key in keys), None)

@@ -95,7 +95,7 @@ def trace_datapath(
     if result.has_migrating_end and trace.passes[-1].end != "delivered":
         note = tr("A VM is migrating: its port is on two nodes, and only one of them has to pass the packet.")
         return replace(trace, summary=tr("Not compared with the logical trace."), notes=[note, *trace.notes])
-    return _compare(trace, result.explained)
+    return _compare(trace, result.flows)
 
 
 class _Tracer:
