@@ -207,7 +207,7 @@ def test_openflow_is_read_on_both_nodes_of_an_underlay(lab: RunningLab) -> None:
             PODS, "default", {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
         )
     until(lambda: lab.get("Pod", "peer", "default")["status"].get("phase") == "Running", "the pod")
-    until(lambda: lab.cluster.ping("default/peer", "192.168.100.10"), "a reply")
+    until(lambda: trace(lab, "default/underlay icmp --probe", "default/peer")["ok"], "a reply")
     assert trace(lab, "default/underlay icmp", "default/peer")["outcome"] == "delivered"
     ofctl = "kube-ovn-worker2: ovs-ofctl"
     match = "table=0,icmp,icmp_type=8"
