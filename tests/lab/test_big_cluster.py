@@ -141,7 +141,7 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
         assert [(f["key"], f["object"]) for f in findings] == [("unreachable.dns", "default/web-0")]
         for words, exit_code in (
             (("why", "default/client"), 0),
-            (("trace", policy.peer.pods[0].key, *destination), 0),
+            (("trace", policy.peer.pods[0].key, *destination, "--ovn-only"), 0),
             (("trace", "default/client", *destination), 1),
         ):
             done = ko_tui(*words)

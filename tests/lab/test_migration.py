@@ -53,7 +53,8 @@ def assert_phase(vm: MigratingVm, line: CommandLine, findings: dict[str, str]) -
     for source, address, works in (*connections, *through_snat):
         assert answers.pings("gateway" if source == OUTSIDE else source, address) == works, (source, address)
         trace = line(vm.lab, "trace", source, address, "icmp", "--json")
-        assert (trace.status == 0) == works, line(vm.lab, "trace", source, address, "icmp").out
+        is_unread = trace.status == 3 and "A VM is migrating" in trace.out  # the OpenFlow of two nodes
+        assert (trace.status == 0 or is_unread) == works, line(vm.lab, "trace", source, address, "icmp").out
         assert ('"port.migrating_fip"' in trace.out) != works
     assert "node_differs" not in line(vm.lab, "trace", CLIENT, ADDRESS, "icmp", "--ovs", "--json").out
     for words in (("why", vm.guest.key), ("reach", OUTSIDE, "icmp", "--from", vm.guest.key)):

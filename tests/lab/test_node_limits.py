@@ -34,7 +34,6 @@ from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
-from ko_tui.render.reach.sources import reach_state
 from ko_tui.render.status.health import health_sections
 from tests.support.lab.round_trips import PATIENT
 from tests.support.lab.running import RunningLab
@@ -91,7 +90,7 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
         else:
             assert (result.reached, result.key) == (full.reached, full.key)
             assert not full.only_ovn
-            assert (glyphs().ok in reach_state(result)[0]) is bool(result.reached and result.node == home)
+            assert result.only_ovn is bool(result.reached and result.node != home)
 
 
 @pytest.mark.slow

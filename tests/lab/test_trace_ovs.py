@@ -23,7 +23,6 @@ from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse
-from ko_tui.ovn.verdict import Verdict
 from tests.support.folders import ROOT
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
@@ -283,7 +282,7 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
             )  # fmt: skip
             result = traced(opened, line)
             found = result.datapath
-            assert result.explained.verdict is Verdict.DROPPED and found is not None
+            assert result.outcome == "not_checked" and found is not None
             assert found.agrees is False and found.passes[-1].end == "delivered"
             assert (
                 "ls_out_acl" in found.findings[0].evidence and "ovn-controller" in found.findings[0].next_step

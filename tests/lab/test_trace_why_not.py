@@ -42,5 +42,7 @@ def test_a_drop_at_one_endpoint_of_a_service_is_explained(running_lab: RunningLa
         done = line(running_lab, "trace", "default/client", "10.96.0.150", "tcp", "80", "--why-not")
     finally:
         cluster.nbctl("--wait=hv", "lb-del", service)
-    assert done.status == 1 and done.out.startswith("▲ 1 of 2 endpoints of 10.96.0.150 are reachable.")
+    assert done.status == 1 and done.out.startswith(
+        "⊘ Blocked: 1 of 2 endpoints of 10.96.0.150 are reachable."
+    )
     assert "NetworkPolicy prod/np1" in done.out and "No flow drops this packet." not in done.out

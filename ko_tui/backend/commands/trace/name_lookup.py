@@ -49,14 +49,15 @@ def with_name_lookup(
     if lookup.works:
         return replace(result, is_end_to_end=result.is_end_to_end and lookup.is_end_to_end)
     title = tr("The address is reachable, but {pod} cannot reach DNS.", pod=client.key)
-    if lookup.whole.verdict is Verdict.PARTLY:
+    is_partial = lookup.whole.verdict is Verdict.PARTLY
+    if is_partial:
         title = tr("The address is reachable, but {pod} reaches only some DNS servers.", pod=client.key)
     command = cluster.options.add_cluster_flags(f"ko-tui trace {client.key} {server} udp 53")
     advice = tr("Trace the lookup: {command}", command=command)
     if result.return_path is not None:
         result = replace(result, return_path=replace(result.return_path, next_steps=()))
     diagnosis = replace(result.packet_diagnosis, next_steps=(NextStep(DNS_LOOKUP, advice),))
-    finding = verdict_finding(DNS_LOOKUP, Verdict.PARTLY, title, advice)
+    finding = verdict_finding(DNS_LOOKUP, Verdict.PARTLY, title, advice, misses_some_servers=is_partial)
     return replace(result, packet_diagnosis=diagnosis, is_end_to_end=False).with_verdict(finding)
 
 

@@ -33,6 +33,7 @@ from ko_tui.util.regex import regex
 
 ATTEMPTS_PER_ENDPOINT = 6  # an endpoint is then missed in less than 1 of 400 probes
 _PROXY_ACCEPTED = N_("A proxy, such as a sidecar, accepted the probe. Its own connection was not tested.")
+_RAN_AS_ROOT = N_("The probe ran as root, but rules in the source depend on the user.")
 _ON_OWNER = regex(r"-m (owner|cgroup)|\b(skuid|skgid|cgroupv2|uidrange)\b")
 OnFailure = Callable[[TraceResult], None]
 """Gets the result of a failed attempt, before that is repeated under captures."""
@@ -58,22 +59,23 @@ def with_probe(cluster: Cluster, result: TraceResult, cancel: Cancel, on_failure
     except KoError as failure:
         error = UnreadError.of(failure, N_("probe"))
         title = tr("The probe did not run. {why}", why=error.what)
-        return _with_doubt(result, verdict_finding("probe.not_run", Verdict.UNKNOWN, title, error.advice))
+        return _unless_lost(result, verdict_finding("probe.not_run", Verdict.UNKNOWN, title, error.advice))
     return _with_lookup(probed, lookup) if lookup else probed
 
 
-def _with_doubt(result: TraceResult, doubt: Finding) -> TraceResult:
-    """Return a trace whose probe proves nothing. A known loss remains the verdict."""
+def _unless_lost(result: TraceResult, verdict: Finding) -> TraceResult:
+    """Return a trace with another verdict. After a known loss, that is only a note."""
     if result.works is False:
-        return result.with_later_notes(warning_note(doubt.key, doubt.title))
-    return result.decided_by(doubt)
+        return result.with_later_notes(warning_note(verdict.key, verdict.title))
+    return result.decided_by(verdict)
 
 
 def _with_lookup(result: TraceResult, lookup: Finding) -> TraceResult:
+    if lookup.verdict is not Verdict.DELIVERED:
+        result = _unless_lost(result, lookup)
     step = PathStep("dns", result.plan.client.display_key, lookup.title, _KINDS.get(lookup.verdict, "doubt"))
     steps = (other for other in result.flows.steps_before if other.part != "dns")
-    result = replace(result, flows=replace(result.flows, steps_before=[step, *steps]))
-    return result if lookup.verdict is Verdict.DELIVERED else _with_doubt(result, lookup)
+    return replace(result, flows=replace(result.flows, steps_before=[step, *steps]))
 
 
 class _Probe:
@@ -143,18 +145,20 @@ class _Probe:
 
     def _judge(self) -> TraceResult:
         """Return the trace with the verdict of the attempts, unless the application's connection may differ."""
-        result = self._result
         if not self._errors and self._has_met_proxy():
-            self._limits.append(tr(_PROXY_ACCEPTED))
-            doubt = verdict_finding(
-                "probe.proxy", Verdict.UNKNOWN, tr(_PROXY_ACCEPTED), tr("Test it from inside the pod.")
-            )
-            return result if result.works is False else result.decided_by(doubt)
+            return self._inconclusive(tr(_PROXY_ACCEPTED))
         if read_or(False, self._depends_on_user):
-            self._limits.append(tr("The probe ran as root, but rules in the source depend on the user."))
-            if result.works or not self._errors:
-                return result
+            if self._result.works or not self._errors:
+                return self._inconclusive(tr(_RAN_AS_ROOT))
+            self._limits.append(tr(_RAN_AS_ROOT))
         return self._after_failure() if self._errors else self._after_success()
+
+    def _inconclusive(self, why: str) -> TraceResult:
+        self._limits.append(why)
+        doubt = verdict_finding(
+            "probe.inconclusive", Verdict.UNKNOWN, why, tr("Test it from inside the pod.")
+        )
+        return self._result if self._result.works is False else _overruled(self._result, doubt)
 
     def _after_success(self) -> TraceResult:
         result = self._result
@@ -163,6 +167,8 @@ class _Probe:
             return result
         if result.diagnosis.of_packet.facts.get("is_after_syn"):
             self._limits.append(tr("The probe does not notice a reset after the handshake."))
+            return result
+        if result.diagnosis.deciding.facts.get("misses_some_servers"):  # one lookup does not refute it
             return result
         missed = self._missed_endpoints()
         if any(map(result.flows.endpoints.get, missed)) and result.whole.verdict is Verdict.PARTLY:
@@ -195,7 +201,7 @@ class _Probe:
     def _missed_endpoints(self) -> Sequence[str]:
         """Return the endpoints of a Service for which conntrack shows no attempt, and note that limit."""
         endpoints = self._result.service_endpoints
-        own = [choice.address for choice in self._result.choices if choice.is_sender]  # not shown there
+        own = [choice.address for choice in self._result.choices if choice.is_sender]  # conntrack omits it
         if len(endpoints) < 2:
             return ()
         by_port = read_or(None, tracked_endpoints, self._cluster, self._result.plan) or {}
