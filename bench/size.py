@@ -83,7 +83,7 @@ COMMANDS = {
     "status": Command("status", exit_code=1, other_exit_code=0),
     "whois": Command("whois {open_ip}"),
     "why": Command("why default/client"),  # the added pods have no network namespace to look into
-    "why_blocked": Command("why {blocked}"),
+    "why_blocked": Command("why {blocked}", exit_code=3, other_exit_code=0),
     "map": Command("map"),
     "reach": Command("reach {blocked} tcp 8080", 1, REMOTE),
     "grid": Command("reach", exit_code=3),  # not all nodes of the endpoints are queried

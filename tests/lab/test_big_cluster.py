@@ -148,7 +148,7 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
             assert done.returncode == exit_code, done.stdout + done.stderr
         # An added pod has no network namespace to look into.
         steps = json.loads(ko_tui("why", policy.peer.pods[0].key, "--json").stdout)["checks"]
-        assert [step["severity"] for step in steps if step["key"] == "pod.inside"] == ["skipped"]
+        assert [step["severity"] for step in steps if step["key"] == "pod.inside"] == ["unknown"]
 
         # A load balancer that lacks an endpoint, and a route that discards the replies to one pod.
         app = policy.namespace.apps[5]

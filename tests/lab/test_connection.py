@@ -145,6 +145,19 @@ CASES = (
         "nb: acl-add ovn-default to-lport 1500 'tcp.dst == 8080 && tcp.flags == 0/2' drop",
         UNDO_ACLS,
     ),
+    Case(
+        "node_differs",
+        WEB,
+        f"{NODE}: ovs-ofctl add-flow br-int table=65,priority=500,ip,nw_src=10.96.0.100,actions=drop",
+        f"{NODE}: ovs-ofctl del-flows br-int table=65,ip,nw_src=10.96.0.100",
+        names="nw_src=10.96.0.100",
+    ),
+    Case(
+        "kernel.silent_hop",
+        "fd00:10:16::d tcp 8080",
+        f"{SERVER}: ip route add fd00:10:16::b via fd00:10:16::84",
+        status=3,
+    ),
     Case("arp_blocked", POD, BLOCK_ARP, UNDO_ACLS),
     Case("reply_lost", DNS, STATELESS, UNDO_ACLS, names="udp.src == 53"),
 )

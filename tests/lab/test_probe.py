@@ -246,3 +246,8 @@ def test_loss_after_the_syn_fails(lab: RunningLab, target: str, error: str) -> N
 def test_packet_from_an_underlay_is_last_seen_on_the_physical_network(lab: RunningLab) -> None:
     probed = trace(lab, f"{POD} --probe", "default/underlay")
     assert probed["findings"][0]["facts"]["last_seen"]["kind"] == "outside"
+
+
+def test_wire_is_untested_although_the_shown_endpoint_is_on_the_same_node(lab: RunningLab) -> None:
+    for source in (SERVER, "default/web-0"):  # each has one of the endpoints on its node
+        assert "wire" in [step["part"] for step in trace(lab, "10.96.0.10 udp 53", source)["steps"]]

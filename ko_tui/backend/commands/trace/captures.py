@@ -52,6 +52,8 @@ def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding 
     if path.loss is None and not (has_failed and path.requests and not path.unwatched):
         return None
     loss = path.loss or _unexplained(path)
+    if path.refused and Gap.of(loss).direction == "reply":  # the refusal comes first
+        loss = _unexplained(path)
     gap = Gap.of(loss)
     point = path.points[gap.point]
     template = N_("Reply last seen at {place}.") if gap.direction == "reply" else N_("Last seen at {place}.")

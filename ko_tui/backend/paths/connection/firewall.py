@@ -168,7 +168,7 @@ class Firewall:
         after = way.packet
         self.translations.append(rule)
         is_usual = rule.chain.startswith(_USUAL_CHAINS) or rule.table.endswith(f" {KUBE_PROXY}")
-        if not is_usual:
+        if not is_usual or after.target not in (before.target, *(self.record.expected or [after.target])):
             self.record.detour = tr(
                 "A rule in {place} translates it: {rule}", place=self.place, rule=rule.text
             )

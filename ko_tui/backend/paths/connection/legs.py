@@ -147,8 +147,9 @@ class Legs:
         if not (link.uses_arp or entry.state == "PERMANENT"):
             raise faults.NO_ARP.at(host.name, device=link.name)
         resolution = resolve_address(self._cluster, plan, hop)
-        if entry.mac and resolution.mac not in ("", entry.mac) and not resolution.is_router(entry.mac):
-            raise faults.WRONG_NEIGHBOUR.at(host.name, address=hop, mac=entry.mac, expected=resolution.mac)
+        expected = resolution.mac or (resolution.parent_mac if entry.is_static else "")
+        if entry.mac and expected not in ("", entry.mac) and not resolution.is_router(entry.mac):
+            raise faults.WRONG_NEIGHBOUR.at(host.name, address=hop, mac=entry.mac, expected=expected)
         return entry.mac or self._resolved_mac(host, plan, routed, resolution)
 
     def _resolved_mac(self, host: Host, plan: TracePlan, routed: Routed, resolution: Resolution) -> str:
@@ -159,7 +160,10 @@ class Legs:
             return resolution.mac
         if resolution.may_be_answered:
             return self._usual_mac(plan)
-        raise faults.SILENT_HOP.at(
+        # Once a router has failed, an IPv6 host prefers any other route (RFC 4191, section 3.2).
+        may_fall_back = ":" in routed.route.gateway and routed.route.network != "::/0"
+        fault = faults.SILENT_HOP._replace(verdict=Verdict.UNKNOWN) if may_fall_back else faults.SILENT_HOP
+        raise fault.at(
             host.name, address=routed.next_hop, route=routed.route.description, family=plan.packet.family
         )
 

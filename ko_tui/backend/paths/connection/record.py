@@ -45,7 +45,8 @@ class LeavesCluster(PathEnds):
 class PathRecord:
     """The steps of one connection. Where it can go to several ``endpoints``, it goes to ``endpoint`` or the first."""
 
-    def __init__(self, endpoint: str = "") -> None:
+    def __init__(self, endpoint: str = "", expected: Sequence[str] = ()) -> None:
+        self.expected = expected  # the endpoints that the Service has
         self.steps: list[PathStep] = []
         self.endpoint = endpoint
         self.endpoints: Sequence[str] = ()

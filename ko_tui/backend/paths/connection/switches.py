@@ -9,6 +9,7 @@ from itertools import pairwise
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.model.doubts import may_differ_from_nodes
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.stack import Stack
@@ -26,17 +27,20 @@ from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
-from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, is_foreign
+from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, is_foreign, read_lookups
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.explain.model import PathStep
 from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 SECONDS = 5  # for one ofproto/trace
+_SOURCE = regex(r"\b(nw_src|ipv6_src)=[^,]+")
+_SOURCE_PORT = regex(r"\b((?:tp|tcp|udp|sctp)_src)=[^,]+")
 _DEPENDS_ON_FLAGS = regex(r"(?m)^Megaflow: .*tcp_flags")
 
 
@@ -54,6 +58,7 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
     remaining = (outcome for outcome in outcomes if outcome is not None)
     for walk in walks:
         _check_walk(walk, [(leg, next(remaining)) for leg in _traceable(walk)])
+    _check_translated_reply(walks, list(zip(legs, outcomes, strict=False)))
 
 
 def unconfirmed_by_openflow(cluster: Cluster, lost: TraceResult) -> Finding | None:
@@ -105,6 +110,46 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[TraceResult, DatapathTrace | 
     walk.record.insert(walk.steps_before, record)
     if _ends_on_first_node(walk, record):
         walk.steps_before += len(record.steps)
+
+
+def _check_translated_reply(walks: Sequence[Walk], traces: Sequence[tuple[TraceResult, object]]) -> None:
+    """Check one reply with the Service's address as its source, for all endpoints. ofproto/trace cannot undo a NAT."""
+    replies = [
+        (leg, trace)
+        for leg, trace in traces
+        if isinstance(trace, DatapathTrace) and leg.traced.is_reply and trace.passes[-1].end == "delivered"
+    ]
+    translated = [
+        (leg, trace) for leg, trace in replies if delivered_packet(leg).source != leg.plan.packet.ip_src
+    ]
+    if not translated:
+        return
+    leg, trace = max(translated, key=lambda pair: len(pair[1].passes))  # port security is on the first node
+    record = PathRecord()
+    record.is_reply = True
+    with record.until_end(), reading("openflow", f"node/{trace.passes[-1].node}"):
+        _repeat_last_pass(leg, trace)
+    for walk in walks:
+        walk.record.insert(len(walk.record.steps), record)
+
+
+def _repeat_last_pass(leg: TraceResult, trace: DatapathTrace) -> None:
+    """Raise PathEnds if a foreign flow drops a reply after conntrack has restored its source."""
+    last = trace.passes[-1]
+    restoring = [lookup.rule.table for lookup in last.lookups if lookup.stage == "ls_out_pre_stateful"]
+    restored = delivered_packet(leg)
+    flow = _SOURCE_PORT.sub(rf"\1={restored.source_port}", _SOURCE.sub(rf"\1={restored.source}", last.flow))
+    run = trace.commands[-1]
+    output = require_success(leg.model.cluster.run(run.pod, (*run.argv[:-1], flow), timeout=2 * SECONDS))
+    repeated = parse(output.stdout)
+    lookups = read_lookups(repeated)
+    is_foreign_drop = end_of(repeated) == "dropped" and any(map(is_foreign, lookups[-1:]))
+    if restoring and is_foreign_drop and lookups[-1].rule.table > restoring[-1]:
+        dropped = replace(last, lookups=lookups, end="dropped")
+        ends = tr("dropped")
+        raise PathEnds.by(
+            "openflow", f"node/{last.node}", ends, _difference(leg, DatapathTrace([dropped]), ends)
+        )
 
 
 def _check_reply_from_outside(walk: Walk, record: PathRecord) -> None:

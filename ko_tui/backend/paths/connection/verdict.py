@@ -95,6 +95,8 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
     for walk in walks:
         walk.record.finding = walk.record.finding or walk.record.gap
     shown = min(walks, key=_badness)
+    if any((step.part, step.kind) == ("wire", "untested") for walk in walks for step in walk.record.steps):
+        shown.record.add_wire()
     if _failure_stands(predicted, shown):
         return _with_confirmed_drop(cluster, _with_steps(predicted, shown))
     result = _with_steps(_real_trace(predicted, shown), shown)

@@ -35,7 +35,7 @@ class Walk:
     def __init__(self, predicted: TraceResult, endpoint: str) -> None:
         self._model = predicted.model
         self._plan = predicted.plan
-        self.record = PathRecord(endpoint)
+        self.record = PathRecord(endpoint, predicted.service_endpoints)
         self.legs = Legs(predicted, self.record)
         self.steps_before = 0
         self.server = ""

@@ -39,6 +39,15 @@ class Resolution(NamedTuple):
         return self.trace.traced.last_packet.get("eth.src", "") if is_answered else ""
 
     @property
+    def parent_mac(self) -> str:
+        """The address of the port that has claimed a virtual IP; "" for any other."""
+        packet = self.trace.plan.packet
+        bindings = known_bindings(self.trace.model)
+        virtual = bindings.virtual(packet.inport, packet.ip_dst)
+        parent = bindings.ports.get(virtual.parent) if virtual else None
+        return parent.mac if parent else ""
+
+    @property
     def may_be_answered(self) -> bool:
         """Whether a pod or a machine on a physical network may have the address."""
         packet = self.trace.plan.packet
