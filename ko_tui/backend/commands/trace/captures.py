@@ -56,7 +56,11 @@ def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding 
         loss = _unexplained(path)
     gap = Gap.of(loss)
     point = path.points[gap.point]
-    template = N_("Reply last seen at {place}.") if gap.direction == "reply" else N_("Last seen at {place}.")
+    template = (
+        N_("Replies last seen at {place}.")
+        if gap.direction == "reply"
+        else N_("Packets last seen at {place}.")
+    )
     seen = tr(template, place=_describe(point)) if gap.total else ""
     has_left_node = point.kind == "tunnel" and point.is_entry == (gap.direction == "reply")
     facts = {
@@ -78,9 +82,9 @@ def _unexplained(path: PathCapture) -> Finding:
         last = max(index for index in path.watched if path.requests[index])
         gap = Gap(last, "request", sent, sent)
         title = (
-            tr("The host outside refuses it.")
+            tr("The host outside refuses them.")
             if path.points[last].kind == "outside"
-            else tr("It is refused there.")
+            else tr("They are refused there.")
         )
     else:
         gap = Gap(0, "reply", sent, sent)
