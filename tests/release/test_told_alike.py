@@ -108,7 +108,7 @@ STATES = {
         "default/client 10.96.0.200 tcp 80",
         None,
         "leaves",
-        "kube-ovn-worker does not forward packets",
+        "forwarding is off",
     ),
     "a NIC whose pod replies by another": State(
         [], [], "default/client 10.20.0.5 icmp", None, "nic_answers", "the pod probably replies"

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
+from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.database_log import moment_text
 from ko_tui.render.lines import Line, Piece, text_lines, warnings
@@ -30,12 +31,17 @@ _OPTION = regex(rf"(?:{'|'.join(_OPTION_SHORTCUTS)}|--ct)(?![\w-])|--engine ")
 
 
 def outcome_line(result: TraceResult) -> Line:
-    """Return the headline of a connection, and the closest flows of a drop that has no other cause."""
+    """Return the headline of a connection. If only the closest flows explain a drop, return its place and those."""
     explained = result.whole
-    line = [_headline_piece(result.outcome, result.headline, explained)]
-    if explained.why and not explained.cause and explained.rule_verdict is None:
-        line.append((f" {visible(explained.why)}", "strong"))
-    return line
+    end = main_outcome(explained.trace)
+    has_other_cause = bool(explained.cause) or explained.rule_verdict is not None
+    if not explained.why or has_other_cause or end is None or end.decided is None:
+        return [_headline_piece(result.outcome, result.headline, explained)]
+    place = tr("Dropped on {datapath} in {stage}.", datapath=end.datapath, stage=end.decided.name)
+    return [
+        outcome_piece(result.outcome, result.outcome.headline(place)),
+        (f" {visible(explained.why)}", "strong"),
+    ]
 
 
 def verdict_line(explained: ExplainedTrace) -> Line:

@@ -12,6 +12,7 @@ from ko_tui.app import KoTuiApp, run
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.commands.fix.repairs import FixResult, Repair
 from ko_tui.backend.commands.what_if.edits import edit_spec
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.cli.parser import parse_screen_args
 from ko_tui.errors import UsageError
@@ -62,7 +63,7 @@ async def test_s_saves_the_repair_at_the_cursor(
     monkeypatch.setattr(
         "ko_tui.backend.commands.fix.query.find_repairs",
         lambda _cluster, _copy, request: FixResult(
-            request, False, "", "", repairs=[*map(repair, names)], ok=True
+            request, False, Outcome.FAILS, "", "", repairs=[*map(repair, names)], ok=True
         ),
     )
     (tmp_path / "repair-1.yaml").write_text("mine")

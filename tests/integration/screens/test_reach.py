@@ -64,9 +64,9 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
     async with running((80, 24), open_session=open_model) as driven:
         await driven.type(":reach")
         await driven.press("enter")
-        await driven.sees("2 of 2 Services", "hairpin:80", "8 yes, 1 no, 1 unknown")
+        await driven.sees("2 of 2 Services", "hairpin:80", "8 Allowed, 1 Fails, 1 Not checked")
         await driven.press("right")
-        await driven.sees("[8 yes, 1 no, 1 unknown]", "Static route", "default/web-0")
+        await driven.sees("[8 Allowed, 1 Fails, 1 Not checked]", "Static route", "default/web-0")
         await driven.press("left", "right", "enter")
         await driven.sees("default -> svc/default/hairpin:80", "OVN allows 8 of 12")
         await driven.press("escape", "slash")
@@ -89,7 +89,7 @@ async def test_the_services_that_a_pod_reaches(running: Running) -> None:
         await driven.press("enter")
         await driven.choose("Services it can connect")
         await driven.sees(
-            "reachable from default/client", "web:80           yes", "no  The Service has no ready"
+            "reachable from default/client", "web:80           Allowed", "Fails  The Service has no ready"
         )
         await driven.press("enter")
         await driven.sees("has no ready endpoint", "default/client -> svc/default/empty")

@@ -140,7 +140,9 @@ async def test_a_drop_that_was_traced_here_has_its_reason_on_top(running: Runnin
         await driven.sees("does not allow the source address 10.16.0.99")
         assert [m for m in driven.heard(TaskResult) if m.topic == "why-dropped"]
         top = " ".join(" ".join(driven.text().splitlines()[2:5]).split())
-        assert top.startswith("Port security of client.default does not")
+        assert top.startswith(
+            "✖ Fails: Dropped on ovn-default in ls_in_check_port_sec. Port security of client.default does not"
+        )
 
 
 @pytest.mark.slow

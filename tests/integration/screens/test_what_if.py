@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.commands.fix.repairs import FixResult
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.backend.paths.trace.request import TraceRequest
 from tests.integration.screens.conftest import Running
@@ -43,7 +44,7 @@ async def test_a_trace_opens_its_repairs(running: Running, monkeypatch: pytest.M
     """Without OVN on this machine, as above."""
 
     def find_repairs(_cluster: object, _copy: object, request: TraceRequest) -> object:
-        return FixResult(request, False, "", f"asked for {request.destination}", ok=False)
+        return FixResult(request, False, Outcome.FAILS, "", f"asked for {request.destination}", ok=False)
 
     monkeypatch.setattr("ko_tui.backend.commands.fix.query.find_repairs", find_repairs)
     async with running((80, 24), open_session=open_model) as driven:

@@ -87,7 +87,7 @@ class Rail(Struct, frozen=True):
 
     def deciding_step(self) -> PathStep | None:
         """Return the part outside of OVN that loses the packet or may lose it, unless a stage stops it."""
-        losses = (step for step in self.trace.steps if step.kind in ("drop", "doubt", "unread"))
+        losses = (step for step in self.trace.steps if step.kind in ("drop", "doubt"))
         return (
             min(losses, key=lambda step: step.kind != "drop", default=None)
             if self._stopping_stage() is None
