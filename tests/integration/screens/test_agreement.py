@@ -46,10 +46,10 @@ async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
     async with running(
         open_session=lambda: cluster, settings=Settings(start="what-if"), settle=False
     ) as driven:
-        assert "✔" in await result_of(driven, "reach default/server icmp --from client")
+        assert "▷" in await result_of(driven, "reach default/server icmp --from client")
         put_in_doubt(cluster)
         for line in ("reach default/server icmp --from client", "changes", "drops"):
-            assert "✔" not in await result_of(driven, line), line
+            assert "▷" not in await result_of(driven, line), line
             assert DOUBT in driven.app.screen.caveats[0], line
         for line in ("reach --from client --to hairpin", "map"):
             await result_of(driven, line)
@@ -57,7 +57,7 @@ async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
             assert json.loads(driven.app.screen.raw_text()[0])["ok"] is None, line
         assert driven.app.screen.count_text == "state unknown"
         await driven.traced("default/client default/server tcp 80")
-        assert "✔" not in driven.text().splitlines()[2]
+        assert "▷" not in driven.text().splitlines()[2]
         await result_of(driven, "when")
         assert "unknown" in driven.app.screen.count_text
         await driven.command("diagnose IPPorts tcp-127.0.0.1-80")

@@ -46,10 +46,11 @@ def with_captures(result: TraceResult, paths: Sequence[PathCapture]) -> TraceRes
 def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding | None:
     """Return the cause of a loss, with the last place that saw the packets.
 
-    Without a cause, return only that place if the connection ``has_failed``.
+    Without a cause, return only where a connection that ``has_failed`` is refused, or that it sends no packet.
     """
     path = min(paths, key=lambda path: (path.loss is None, not path.refused))
-    if path.loss is None and not (has_failed and path.requests and not path.unwatched):
+    is_located = path.requests and not path.unwatched and (path.refused or not path.sent)
+    if path.loss is None and not (has_failed and is_located):
         return None
     loss = path.loss or _unexplained(path)
     if path.refused and Gap.of(loss).direction == "reply":  # the refusal comes first
@@ -78,17 +79,11 @@ def _unexplained(path: PathCapture) -> Finding:
     if not sent:
         gap = Gap()
         title = tr("No packet left {source}.", source=path.result.plan.client.display_key)
-    elif path.refused:
+    else:
         last = max(index for index in path.watched if path.requests[index])
         gap = Gap(last, "request", sent, sent)
-        title = (
-            tr("The host outside refuses them.")
-            if path.points[last].kind == "outside"
-            else tr("They are refused there.")
-        )
-    else:
-        gap = Gap(0, "reply", sent, sent)
-        title = tr("The cause was not found.")
+        is_outside = path.points[last].kind == "outside"
+        title = tr("The host outside refuses them.") if is_outside else tr("They are refused there.")
     return gap.caused_by(verdict_finding("probe.failed", Verdict.DROPPED, title))
 
 
