@@ -17,14 +17,14 @@ from ko_tui.render.flows.logical import (
     purpose_lines,
     sentence_lines,
 )
-from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
-from ko_tui.render.lines import BLANK, Line, Piece, points, section, spaced, text_lines
+from ko_tui.render.lines import BLANK, Line, points, section, spaced, text_lines
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.trace.packet import state_lines
 from ko_tui.render.trace.path import picture, without_repeated_notes
 from ko_tui.render.trace.rail import verbose_rail_lines
 from ko_tui.render.trace.stage_card import read_items
-from ko_tui.render.trace.verdict import note_lines, verdict_line
+from ko_tui.render.trace.verdict import note_lines, packet_outcome, verdict_line
 from ko_tui.util.escaping import one_line, visible
 
 STATE_CELLS = 72
@@ -131,13 +131,7 @@ def _heading_lines(stage: ExplainedStage, outcomes: Sequence[Outcome]) -> list[L
 
 
 def _outcome_line(outcome: Outcome) -> Line:
-    signs = glyphs()
-    by_verdict: dict[Verdict, Piece] = {
-        Verdict.DROPPED: (signs.bad, "bad"),
-        Verdict.DELIVERED: (signs.ok, "good"),
-        Verdict.REPLIED: (signs.ok, "good"),
-    }
-    sign, tone = by_verdict.get(outcome.verdict, (signs.unknown, "warn"))
+    sign, tone = outcome_sign(packet_outcome(outcome.verdict))
     ending = tr(_ENDINGS.get(outcome.verdict, N_("UNKNOWN")))
     if outcome.verdict is Verdict.CONTROLLER:
         ending = text_for("pane.ended.controller")

@@ -46,9 +46,13 @@ def outcome_line(result: TraceResult) -> Line:
 
 def verdict_line(explained: ExplainedTrace) -> Line:
     """Return what the flows do with a single packet, which is not traced as a connection."""
-    is_known = explained.verdict not in (Verdict.UNKNOWN, Verdict.CONTROLLER)
-    passes = explained.verdict not in (Verdict.DROPPED, Verdict.PARTLY)
-    return [_headline_piece(Outcome.of(passes if is_known else None), explained.headline, explained)]
+    return [_headline_piece(packet_outcome(explained.verdict), explained.headline, explained)]
+
+
+def packet_outcome(verdict: Verdict) -> Outcome:
+    """Return the outcome whose symbol stands for what the flows do with a single packet."""
+    is_known = verdict not in (Verdict.UNKNOWN, Verdict.CONTROLLER)
+    return Outcome.of(verdict not in (Verdict.DROPPED, Verdict.PARTLY) if is_known else None)
 
 
 def _headline_piece(outcome: Outcome, headline: str, explained: ExplainedTrace) -> Piece:

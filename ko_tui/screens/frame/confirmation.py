@@ -7,7 +7,6 @@ from collections.abc import Callable, Sequence
 from textual.app import ComposeResult
 from textual.widgets import Input
 
-from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.frame.dialogs import Window
@@ -36,15 +35,6 @@ class TypedConfirmation(Window):
         else:
             event.input.value = ""
             event.input.placeholder = tr("type {target} to confirm", target=visible(self.target))
-
-
-def check_write_mode(screen: WorkerScreen, refusal: str, advice: str = "") -> bool:
-    """Return whether changes are allowed. If they are not, show ``refusal``."""
-    if screen.session is not None and screen.session.options.mode == "allow-write":
-        return True
-    advice = advice or tr("Start ko-tui with --allow-write. Changes ask for confirmation first.")
-    screen.notices.show_error(PolicyRefusal(refusal, advice))
-    return False
 
 
 def confirm_change(
