@@ -123,7 +123,7 @@ async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
         await driven.sees("way.txt")
         written = (tmp_path / "way.txt").read_text()
         assert re.search(r"Traced 20\d\d-.* UTC, cluster model-1.12.kosnap, by local, OVN \d", written)
-        assert "DELIVERED: OVN allows it" not in written and "DROPPED: Dropped" not in written
+        assert "DELIVERED: OVN forwards" not in written and "DROPPED: Dropped" not in written
         (tmp_path / "closed").write_text("")
         await driven.command(f"save {tmp_path}/closed/x.txt")
         await driven.sees("Cannot write (Not a directory)")
