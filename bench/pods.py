@@ -66,17 +66,17 @@ def column(lab: RunningLab, state: str) -> None:
         terminal.press(b"2")
         terminal.wait(" items")
         listed = terminal.cpu()
-        terminal.until(lambda: "…" in row() or "OK in OVN" in row())
+        terminal.until(lambda: " … " in row() or "▷" in row())
         first = terminal.cpu() - listed
-        terminal.until(lambda: "OK in OVN" in row(), 600)
+        terminal.until(lambda: "▷" in row() and "…" not in row().partition("▷")[2], 600)
         print(f"# seconds of CPU: {listed:.1f} to the list, {terminal.cpu() - listed:.1f} more to all traces")
         line("pods_first_column_cpu_seconds", first, "<=2", first <= 2)
         pod, slowest = BrokenPod(lab, "client"), 0.0
         name = pod.interface
-        for port, sign in (("other", "✖"), (pod.port, "OK in OVN")) * 3:
+        for port, fails in (("other", True), (pod.port, False)) * 3:
             pod.node.run("ovs-vsctl", "set", "Interface", name, f"external_ids:iface-id={port}")
             began = time.monotonic()
-            terminal.until(lambda sign=sign: sign in row())  # type: ignore[misc]
+            terminal.until(lambda fails=fails: ("✖" in row()) == fails)  # type: ignore[misc]
             slowest = max(slowest, time.monotonic() - began)
             terminal.settle(2, most=3)
         line("pods_slowest_change_seconds", slowest, "<=2", slowest <= 2)

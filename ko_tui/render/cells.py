@@ -21,9 +21,11 @@ T = TypeVar("T")
 class CellWriter(Generic[T]):
     """Writes rows in the layout that a ``sample`` of them needs in ``width`` cells."""
 
-    def __init__(self, columns: Sequence[Column[T]], sample: Sequence[T], width: int) -> None:
+    def __init__(
+        self, columns: Sequence[Column[T]], sample: Sequence[T], width: int, *, max_gap: int = 2
+    ) -> None:
         self.widths, gap = lay_out(columns, sample, width)
-        self._gap = " " * gap
+        self._gap = " " * min(gap, max_gap)
         self._shown = [(column, size) for column, size in zip(columns, self.widths, strict=True) if size]
         self._hosts = {
             column.title: short_hosts({column.cell(row) for row in sample}, size)
@@ -54,6 +56,13 @@ class CellWriter(Generic[T]):
             for line, text in zip(lines, texts, strict=True):
                 line += self._pieces(column, row, text, width)
         return [*lines]
+
+    def columns(self, row: T) -> list[Line]:
+        """Return each visible column of a row in one line."""
+        return [
+            self._pieces(column, row, self._texts(column, row, size, 1)[0], size)
+            for column, size in self._shown
+        ]
 
     def _text(self, column: Column[T], row: T) -> str:
         text = column.cell(row)

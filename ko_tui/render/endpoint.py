@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.i18n import N_, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, padded, text_lines, warnings
+from ko_tui.render.links import link
 from ko_tui.render.status.signs import RANKS, sign
 from ko_tui.util.escaping import one_line
 
@@ -26,30 +26,19 @@ _KIND_TITLES = {
     "service": N_("Service"),
     "address": N_("Address"),
 }
-# These states have no known problem, but get no tick: not everything was checked, or not recently.
+# These states have no problem, but get no tick: not everything was checked, or not recently.
 _PARTLY_CHECKED = (RowState.UNRECORDED.key, RowState.NODE_UNQUERIED.key, RowState.INSIDE_SKIPPED.key)
 _UNCHECKED_STATES = (*_PARTLY_CHECKED, RowState.CHECKING.key, RowState.OLD.key)
 
 
-def state_piece(state: Finding | None, *, brief: bool = True) -> Piece:
-    """Return the sign of a network's state and its reason.
-
-    ``brief`` omits a reason that the sign or :func:`unchecked_legend` gives.
-    """
+def state_piece(state: Finding | None) -> Piece:
+    """Return the sign of a network's state and its reason."""
     if state is None:
         return "", ""
     glyph, tone = sign("info" if state.key in _UNCHECKED_STATES else state.severity)
     if state.key == RowState.CHECKING.key:
         glyph = glyphs().ellipsis
-    if brief and state.key in (RowState.WELL.key, RowState.CHECKING.key, *_PARTLY_CHECKED):
-        return glyph, tone
     return f"{glyph} {state.title}", tone
-
-
-def unchecked_legend(states: Iterable[Finding]) -> str:
-    """Return what was not checked for the rows that have only a dot; "" if there are none."""
-    counts = Counter(state.title for state in states if state.key in _PARTLY_CHECKED)
-    return "  ".join(f"{glyphs().dot} {title} ({count:,})" for title, count in counts.most_common())
 
 
 def state_rank(state: Finding | None) -> tuple[int, str]:
@@ -64,10 +53,16 @@ def endpoint_lines(endpoint: Endpoint, state: Finding | None = None) -> list[Lin
     kind = tr(_KIND_TITLES.get(endpoint.kind, endpoint.kind))
     lines: list[Line] = [[(f"{kind} ", "dim"), (one_line(endpoint.title), "strong")]]
     if state is not None:
-        lines.append([state_piece(state, brief=False)])
+        lines.append([state_piece(state)])
     if endpoint.why_untraceable and endpoint.kind != "service":
         lines += warnings([endpoint.why_untraceable], "")
     lines.append(BLANK)
+    places = (
+        (tr("node"), "Node", endpoint.node),
+        (tr("subnet"), "Subnet", endpoint.switch),
+        ("VPC", "Vpc", endpoint.vpc),
+    )
+    lines += [[*_fact_line(label, ""), link(of_kind, name)] for label, of_kind, name in places if name]
     lines += [_fact_line(label, value) for label, value in _facts(endpoint) if value.strip(", ")]
     lines += [_fact_line("" if index else tr("ports"), port) for index, port in enumerate(endpoint.ports)]
     return lines
@@ -81,13 +76,10 @@ def _facts(endpoint: Endpoint) -> list[tuple[str, str]]:
         ("external", ", ".join(endpoint.outside)),
         ("MAC", endpoint.mac),
         (tr("logical port"), endpoint.lsp),
-        (tr("switch"), endpoint.switch),
-        (tr("VPC (router)"), endpoint.vpc),
         (tr("gateway"), endpoint.gateway.replace(",", ", ")),
-        (tr("subnet"), endpoint.cidr.replace(",", ", ")),
+        ("CIDR", endpoint.cidr.replace(",", ", ")),
         ("VLAN", endpoint.vlan),
         ("provider", endpoint.provider if endpoint.kind == "attachment" else ""),
-        (tr("node"), endpoint.node),
         (tr("network"), tr("node network (hostNetwork)") if endpoint.host_network else ""),
         (tr("state"), endpoint.phase if is_ready else endpoint.phase + tr(", not ready")),
         (tr("restarts"), str(endpoint.restarts or "")),
@@ -121,7 +113,7 @@ def related_lines(related: Sequence[RelatedObject], none: str) -> list[Line]:
     if not related:
         return text_lines(none, tone="dim")
     return [
-        [(f"{item.kind} ", "dim"), (one_line(item.name), "name"), (f"  {one_line(item.words)}", "")]
+        [(f"{item.kind} ", "dim"), link(item.kind, item.name), (f"  {one_line(item.words)}", "")]
         for item in related
     ]
 

@@ -116,3 +116,9 @@ def cut(text: str, width: int, *, middle: bool = False) -> str:
     while cell_len(end) > tail:
         end = end[1:]
     return set_cell_size(text, room - cell_len(end)) + mark + end
+
+
+def short_count(count: int) -> str:
+    """Return a count in at most four cells, rounded down: ``999``, ``12k``, ``340M``."""
+    steps = min((len(str(count)) - 1) // 3, 6)
+    return f"{count // 1000**steps}{' kMGTPE'[steps]}".rstrip()

@@ -2,21 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
+from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
+from ko_tui.backend.commands.pods.groups import GROUP_FIELDS
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
-from ko_tui.i18n import plural, tr
-from ko_tui.render.endpoint import state_piece, unchecked_legend
-from ko_tui.render.lines import Line, padded, plain, table_lines, text_lines
-from ko_tui.render.page import Block, Note, Page
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.endpoint import state_piece
+from ko_tui.render.lines import Line, Piece, Tone, padded, plain, text_lines
+from ko_tui.render.page import Block, Page
+from ko_tui.render.pod_cells import cell_piece, legend
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.pods.query import EndpointRow, Pods, PodsResult
 
+_GROUP_TITLES = {
+    "namespace": N_("NAMESPACE"),
+    "workload": N_("WORKLOAD"),
+    "node": N_("NODE"),
+    "vpc": "VPC",
+    "subnet": N_("SUBNET"),
+}
 MAX_ROWS = 20  # of a longer list, a terminal gets only the rows with a remark
 
 
@@ -26,39 +36,60 @@ def render_pods(result: PodsResult, query: Pods, page: Page) -> Sequence[Block]:
         return []
     if query.output_format == "name":
         return [[(visible(row.key), "")] for row in result.pods]
-    states = [row.state for row in result.pods or result.groups]
-    legend = unchecked_legend(states)
-    table = _table(result, query)
     if page.columns and result.pods and not query.no_headers:
-        return [_summary(result), *_short_table(table, states, page.columns), *text_lines(legend, tone="dim")]
-    lines = _lines(table, states)
-    return [*(lines[1:] if query.no_headers else lines), *([Note(legend, bare=True)] if legend else [])]
+        return [_summary(result), *_short_table(result.pods, query, page.columns)]
+    lines = _aligned(_pod_table(result.pods, query) if query.by == "pod" else _group_table(result, query))
+    return lines[1:] if query.no_headers else lines
 
 
-def _table(result: PodsResult, query: Pods) -> list[list[str]]:
-    """Return the headings, and the cells of each row without its state."""
-    if query.by == "pod" and query.output_format == "wide":
-        headings = [tr("NAMESPACE"), tr("NAME"), "IP", "MAC", tr("SUBNET"), "VPC", tr("NODE")]
+def _toned(texts: Iterable[str], tone: Tone = "") -> list[Piece]:
+    return [(text, tone) for text in texts]
+
+
+def _pod_table(rows: Sequence[EndpointRow], query: Pods) -> list[Line]:
+    """Return the headings and the rows, with a piece for each column."""
+    is_wide = query.output_format == "wide"
+    more = ["MAC", tr("SUBNET"), "VPC"] if is_wide else []
+    headings = [
+        tr("NAMESPACE"),
+        tr("NAME"),
+        "IP",
+        *more,
+        tr("NODE"),
+        *map(tr, CELL_TITLES.values()),
+        tr("NOTE"),
+    ]
+    table: list[Line] = [_toned(headings, "head")]
+    for row in rows:
+        addresses = [",".join(row.ips), row.mac, row.subnet, row.vpc] if is_wide else [row.ip]
+        cells = [cell_piece(row.cells, name) for name in CELL_TITLES]
+        table.append([*_toned([row.namespace, _name(row), *addresses, row.node]), *cells, _note(row.state)])
+    return table
+
+
+def _group_table(result: PodsResult, query: Pods) -> list[Line]:
+    fields = GROUP_FIELDS[query.by]
+    headings = [*(tr(_GROUP_TITLES[name]) for name in fields), tr("PODS"), tr("PROBLEMS"), tr("NOTE")]
+    rows = (
+        [*_toned(str(getattr(row, name)) for name in (*fields, "pods", "problems")), _note(row.state)]
+        for row in result.groups
+    )
+    return [_toned(headings, "head"), *rows]
+
+
+def _note(state: Finding) -> Piece:
+    return ("", "") if state.severity in PASSED else state_piece(state)
+
+
+def _aligned(table: Sequence[Line]) -> list[Line]:
+    widths = [max(cell_len(one_line(text)) for text, _ in column) + 2 for column in zip(*table, strict=True)]
+    lines: list[Line] = []
+    for row in table:
+        *first, (last, last_tone) = row if row[-1][0] else row[:-1]
         cells = [
-            [row.namespace, _name(row), ",".join(row.ips), row.mac, row.subnet, row.vpc, row.node]
-            for row in result.pods
+            (padded(one_line(text), width), tone) for (text, tone), width in zip(first, widths, strict=False)
         ]
-    elif query.by == "pod":
-        headings = [tr("NAMESPACE"), tr("NAME"), "IP", tr("NODE")]
-        cells = [[row.namespace, _name(row), row.ip, row.node] for row in result.pods]
-    else:
-        headings = [tr("NAMESPACE"), tr("WORKLOAD"), tr("PODS"), tr("PROBLEMS")]
-        cells = [[row.namespace, row.workload, str(row.pods), str(row.problems)] for row in result.groups]
-    return [headings, *cells]
-
-
-def _lines(table: Sequence[Sequence[str]], states: Sequence[Finding]) -> list[Line]:
-    """Return a table with the states as its last column. Only that column has their tones."""
-    heading, *rows = map(plain, table_lines(table[0], table[1:]))
-    width = max(map(cell_len, [heading, *rows])) + 2
-    lines: list[Line] = [[(padded(heading, width) + tr("NETWORK"), "head")]]
-    for row, (text, tone) in zip(rows, map(state_piece, states), strict=True):
-        lines.append([(padded(row, width), ""), (one_line(text), tone)])
+        lines.append([*cells, (one_line(last), last_tone)])
     return lines
 
 
@@ -66,21 +97,35 @@ def _summary(result: PodsResult) -> Line:
     if count := sum(row.network in (Severity.CRITICAL, Severity.WARNING) for row in result.pods):
         return [(plural(count, "{count} problem", "{count} problems"), "strong")]
     if not result.ok:
-        return [(tr("Some results are unknown"), "strong")]
+        return [(tr("Some pods were not checked"), "strong")]
     return [(tr("No problems found"), "good"), (f" {tr('(connections were traced in OVN only)')}", "dim")]
 
 
-def _short_table(table: Sequence[Sequence[str]], states: Sequence[Finding], width: int) -> list[Line]:
-    """Return the table for a terminal: without IP and node if it is too wide. The worst state is first."""
-    shown = len(states)
+def _short_table(rows: Sequence[EndpointRow], query: Pods, width: int) -> list[Line]:
+    """Return the table for a terminal, with a legend. The worst state is first."""
+    shown = len(rows)
     if shown > MAX_ROWS:
-        problems = sum(RANK[state.severity] < RANK[Severity.INFO] for state in states)
-        shown = max(problems, sum(state.severity not in PASSED for state in states[:MAX_ROWS]))
-    lines = _lines(table[: shown + 1], states[:shown]) if shown else []
-    if any(cell_len(plain(line)) > width for line in lines):
-        lines = _lines([row[:2] for row in table[: shown + 1]], states[:shown])
-    if hidden := len(states) - shown:
+        problems = sum(RANK[row.network] < RANK[Severity.INFO] for row in rows)
+        shown = max(problems, sum(row.network not in PASSED for row in rows[:MAX_ROWS]))
+    lines = _fitted(_pod_table(rows[:shown], query), width) if shown else []
+    if hidden := len(rows) - shown:
         lines.append([(tr("{count:,} without a problem not shown (-o wide lists all)", count=hidden), "dim")])
+    return [*lines, *text_lines(legend(row.cells for row in rows[:shown]), tone="dim")]
+
+
+def _fitted(table: Sequence[Line], width: int) -> list[Line]:
+    """Return the lines of a table. If it is too wide, notes go below their rows, and then IP and node are left out."""
+
+    def fits(lines: Sequence[Line]) -> bool:
+        return all(cell_len(plain(line)) <= width for line in lines)
+
+    if fits(whole := _aligned(table)):
+        return whole
+    choices = [_aligned([[*row[:2], *row[start:-1]] for row in table]) for start in (2, 3, 4)]
+    heading, *rows = next(filter(fits, choices), choices[-1])
+    lines = [heading]
+    for line, (*_, (note, tone)) in zip(rows, table[1:], strict=True):
+        lines += [line, *text_lines(note, tone=tone, indent="  ")]
     return lines
 
 

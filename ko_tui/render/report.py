@@ -6,12 +6,16 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
+from rich.cells import cell_len
 
+from ko_tui.backend.commands.status.connections import TARGET_NAMES
 from ko_tui.backend.model.finding import NOTES, PASSED, Finding, Severity, causes_first, is_consequence
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Tone, padded
+from ko_tui.render.lines import BLANK, Line, padded
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Page
 from ko_tui.util.escaping import visible
 
@@ -94,16 +98,38 @@ def _names_object(check: Finding, name: str) -> bool:
     return bool(name) and name in f"{check.title} {check.evidence}"
 
 
+def step_lines(steps: Sequence[Finding], width: int) -> list[Line]:
+    """Return a row for each step of a pod that is done or was not checked, and then its problems."""
+    rows = [_as_row(step) for step in steps]
+    passed = [row for row in rows if row.severity in PASSED]
+    title_width = max((cell_len(row.title) for row in passed), default=0)
+    others = [row for row in rows if row.severity not in PASSED]
+    return [
+        *(line for row in passed for line in _passed_lines(row, padded(row.title, title_width))),
+        *report_lines(others, width, show_passed=True, in_order=True),
+    ]
+
+
+def _as_row(step: Finding) -> Finding:
+    if step.key != "pod.unverified":
+        return step
+    return Finding(Severity.SKIPPED, step.key, tr(TARGET_NAMES[step.facts["target"]]), step.evidence)
+
+
 def _check_lines(check: Finding, width: int, location: str) -> list[Line]:
     if check.severity not in PASSED:
         return finding_lines(check, width, location)
-    is_ok = check.severity is Severity.OK
-    sign = glyphs().ok if is_ok else " "
-    tone: Tone = "good" if is_ok else "dim"
-    severity = f" {sign} {padded(tr(str(check.severity)), 8)}"
-    lines: list[Line] = [
-        [(severity, tone), (visible(f"{check.title}{location}  "), ""), (visible(check.evidence), "dim")]
-    ]
-    if check.next_step and not is_ok:
-        lines.append([(f"           {padded(tr('next'), 7)} ", "head"), (visible(check.next_step), "")])
+    return _passed_lines(check, check.title + location)
+
+
+def _passed_lines(check: Finding, title: str) -> list[Line]:
+    outcome = Outcome.ALLOWED if check.key == "pod.traced" else Outcome.DELIVERED
+    evidence = check.evidence
+    if check.severity is Severity.SKIPPED:
+        outcome = Outcome.NOT_CHECKED
+        evidence = outcome.headline(evidence) if evidence else outcome.label
+    sign, tone = outcome_sign(outcome)
+    lines: list[Line] = [[(f" {sign} ", tone), (visible(f"{title}  "), ""), (visible(evidence), "dim")]]
+    if check.next_step and check.severity is Severity.SKIPPED:
+        lines.append([(f"   {tr('next')}  ", "head"), (visible(check.next_step), "")])
     return lines

@@ -10,10 +10,12 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.model.findings import is_of_problem
-from ko_tui.render.lines import BLANK
+from ko_tui.i18n import tr
+from ko_tui.render.lines import BLANK, Line, spaced, text_lines
 from ko_tui.render.page import Block, Page
 from ko_tui.render.reach.grid import render_reach
-from ko_tui.render.report import render_report, report_lines
+from ko_tui.render.report import render_report, report_lines, step_lines
+from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
 
@@ -25,8 +27,7 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
         case ReportResult(has_steps=False):
             return render_report(result, query, page)
         case ReportResult():
-            steps = report_lines(result.checks, page.text_width, show_passed=True, in_order=True)
-            return [[(result.title, "strong")], *steps]
+            return [_verdict(result), *step_lines(result.checks, page.text_width), *_next_step(result, page)]
         case ReachResult():
             causes = [
                 finding for finding in result.findings if is_of_problem(finding) or finding.key == "unread"
@@ -37,3 +38,16 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
         case WhoisResult():
             return whois_lines(result)
     return render_trace(result, TraceQuery(words), page)
+
+
+def _verdict(result: ReportResult) -> Line:
+    glyph, tone = sign("info" if result.worst == "skipped" else result.worst)
+    return [(f"{glyph} ", tone), (result.title, "strong")]
+
+
+def _next_step(result: ReportResult, page: Page) -> list[Line]:
+    """Return how to check what only a connection has, for a pod without a problem."""
+    if not (result.ok and result.source):
+        return []
+    command = page.options.command_line("trace", result.source, "DESTINATION")
+    return spaced(text_lines(tr("To trace a connection: {command}", command=command), tone="dim"))

@@ -44,6 +44,21 @@ class Bar(Static):
             self.update(content([safe]), layout=False)
 
 
+class SentenceBar(Bar):
+    """A text below a list. It always has two lines, so that the list does not move."""
+
+    def set_line(self, line: Line) -> None:
+        if (safe := _one_line(line)) != self.shown:
+            self.shown = safe
+            self.on_resize()
+
+    def on_resize(self) -> None:
+        rows = list(fold(self.shown, self.room - 2, hanging=0))
+        if len(rows) > 2:
+            rows[1] = [*rows[1], (glyphs().ellipsis, "dim")]
+        self.update(content(rows[:2]), layout=False)
+
+
 class FoldedBar(Bar):
     """A text over the whole width, in up to three lines."""
 

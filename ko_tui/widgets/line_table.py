@@ -57,7 +57,6 @@ class LineTable(WrappingView, Generic[T]):
         self.matching: Sequence[int] = range(0)  # the part of ``order`` that passes the filter
         self.allowed: Callable[[T], bool] | None = None  # a condition in addition to the filter
         self.typed = ""  # the whole filter as it was typed, if it has options too
-        self.wide_rows: Sequence[T] = ()  # that decide the column widths too, wherever they are
         self.closest = False  # no row matches the filter: ``matching`` has those that are most like it
         self.behind = ""  # or the rows behind this object, whose name matches
         self.instead: Sequence[str] = ()  # texts that replace the rows if none matches
@@ -225,7 +224,7 @@ class LineTable(WrappingView, Generic[T]):
         width = self.size.width
         if self._layout_width != width:
             first = [self.rows[index] for index in self.order[:SAMPLE_ROWS]]
-            self._cells = CellWriter(self.columns, [*first, *self.wide_rows], width)
+            self._cells = CellWriter(self.columns, first, width)
             self._layout_width = width
         return self._cells.widths
 

@@ -19,7 +19,7 @@ from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.rule_groups import RuleGroup
 from ko_tui.render.flows.rows import Position, TableRows
-from ko_tui.render.flows.tables import table_row
+from ko_tui.render.flows.tables import packet_headings, table_row
 from ko_tui.render.folding import with_ellipsis, wrapped
 from ko_tui.render.lines import Line, cut
 from ko_tui.widgets.line_view import LineView
@@ -67,6 +67,7 @@ class TableList(PaneList):
         if others:
             self.entries += [tr("SEE ALSO"), *others]
         self._count_width = max((len(f"{table.count:,}") for table in tables), default=0)
+        self.header_rows = int(any(table.packets is not None for table in tables))
         stages = [entry.stage if isinstance(entry, RuleTable) else None for entry in self.entries]
         self.lines_changed(cursor=stages.index(stage) if stage in stages else 1)
 
@@ -93,7 +94,10 @@ class TableList(PaneList):
             return [(entry, "head")]
         if isinstance(entry, DatapathInfo):
             return [(cut(f"   {tr(entry.kind)} {entry.name}", width), "name")]
-        return table_row(entry, width, count_width=self._count_width)
+        return table_row(entry, width, count_width=self._count_width, has_packets=bool(self.header_rows))
+
+    def header(self, row: int) -> Line:
+        return packet_headings(self.scrollable_content_region.width)
 
 
 class RuleList(PaneList, Generic[R]):

@@ -55,7 +55,7 @@ class Shortcut(Enum):
     DETAILS = "d", N_("Show or hide details")
     SORT = "S", N_("Sort by the next column")
     GROUP = "B", N_("Change the grouping")
-    PROBLEMS = "exclamation_mark", N_("List problems first")
+    PROBLEMS = "exclamation_mark", N_("Show problems or drops")
     EDIT = "e", N_("Edit the input")
     ALL_FIELDS = "alt+a", N_("Show or hide all fields")
 

@@ -39,7 +39,7 @@ def test_the_states_of_the_model(model: Cluster) -> None:
     }
     assert reasons == {
         "default/pending": ("info", "not scheduled to a node"),
-        "default/underlay": ("info", "port is up; paths not verified: DNS, API server"),
+        "default/underlay": ("info", "not checked: DNS, API server"),
         "default/web-0": ("critical", "a static route sends its traffic to 203.0.113.1"),
         "prod/api-6b9f7": ("info", "prod/np1 blocks 15 of 20 sources"),
         "prod/db-0": ("info", "sg1 blocks 5 of 20 sources"),

@@ -15,9 +15,9 @@ from tests.support.saved import MODEL_COMMAND, ON_MODEL
         (
             "default/client",
             0,
-            "default/client is set up. Paths not checked: API server.\n ✔ ok      Scheduled  kube-ovn-worker\n",
+            "default/client is set up. Paths not checked: API server.\n ✔ Scheduled            kube-ovn-worker\n",
         ),
-        ("default/multi@net1", 0, "Address allocated  net1.default.ovn.kubernetes.io/allocated"),
+        ("default/multi@net1", 0, "Address allocated    net1.default.ovn.kubernetes.io/allocated"),
         ("default/vm1", 0, "Logical switch port  vm1.default"),
         ("default/host-agent", 0, "it uses the network of its node (hostNetwork)"),
         ("default/completed", 0, "The pod has ended (Succeeded)"),

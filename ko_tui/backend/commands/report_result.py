@@ -17,8 +17,9 @@ class ReportResult(Result, frozen=True):
     partial: Sequence[str]
     checks: Sequence[Finding]
     has_steps: bool = False  # the order of the checks matters
+    source: str = ""  # the endpoint that it is about, if a trace can start there
 
-    not_in_json = ("has_steps",)
+    not_in_json = ("has_steps", "source")
 
 
 def report_result(report: Report) -> ReportResult:

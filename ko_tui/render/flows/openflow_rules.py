@@ -11,6 +11,7 @@ from ko_tui.backend.model.flows.openflow import NodeFlows
 from ko_tui.backend.model.flows.openflow_tables import BUSIEST, stage_of
 from ko_tui.backend.model.flows.pipeline import RuleTable, names_by_datapath, names_in_flows
 from ko_tui.i18n import N_, plural, tr
+from ko_tui.ovn.explain.flow_values import openflow_value
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.openflow.fields import loaded_register, logical_term, tested_registers, whole_actions
@@ -175,6 +176,8 @@ class OpenFlowRules:
             )
         if flow.actions.startswith(_FROM_TUNNEL):
             return tr("datapath and ports from the tunnel header"), ""
+        if answer := openflow_value(flow.actions):
+            return answer, tr("replies to each with its address")
         actions = whole_actions(flow.actions)
         main = [action for action in actions if not _BOOKKEEPING.match(action)] or actions
         if len(main) > 1 and main[-1].startswith("resubmit"):

@@ -12,9 +12,11 @@ from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable
 from ko_tui.catalog import has_text, text_for
 from ko_tui.i18n import plural, tr
+from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
+from ko_tui.ovn.explain.flow_values import with_values
 from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect
@@ -68,14 +70,13 @@ class LogicalRules(Struct):
         stage = self._stage(flow)
         effect = stage.effect
         general = _general_action(stage)
+        text = with_values(effect.key, effect.text, parsed_actions(flow.actions, self.pipelines.version))
         is_taken = any(twin.uuid in self.pipelines.taken for twin in flows)
         return RuleRow(
             flow.priority,
             _conditions(flows, self._context(flow).for_reads()),
-            general
-            if effect.key in (*_ACL_VERDICTS, "connected")
-            else effect.text,  # the conditions have the rest
-            general,
+            general if effect.key in (*_ACL_VERDICTS, "connected") else text,  # the conditions have the rest
+            general or effect.text,
             _tone(effect),
             answer=self._neighbour_answer(flow, stage),
             note=owner_label(self.owners.of(flow)),

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Protocol, TypeVar
 
+from rich.cells import cell_len
+
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
@@ -12,7 +14,7 @@ from ko_tui.render.flows.logical import purpose_lines
 from ko_tui.render.flows.rows import RuleRow, TableRows
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, cut, padded
+from ko_tui.render.lines import Line, cut, padded, plain, short_count
 from ko_tui.render.trace.rail import table_name
 
 R = TypeVar("R")
@@ -41,9 +43,10 @@ class RuleRenderer(Protocol[R]):
         """Return the registers, port groups and address sets that it uses."""
 
 
-def table_row(table: RuleTable[Any], width: int, *, count_width: int) -> Line:
-    """Return the number and name of a table, and its number of flows. A dot marks one that the packet passed."""
-    room = max(1, width - 4 - count_width)
+def table_row(table: RuleTable[Any], width: int, *, count_width: int, has_packets: bool = False) -> Line:
+    """Return the number and name of a table, and its flows or packets. A dot marks one that the packet passed."""
+    counts: Line = _packet_counts(table) if has_packets else [(f" {table.count:>{count_width},}", "dim")]
+    room = max(1, width - 3 - len(plain(counts)))
     name = table_name(table.stage)
     stage = ""
     if room > NAME_CELLS + MIN_STAGE_CELLS and name != table.stage:
@@ -53,8 +56,22 @@ def table_row(table: RuleTable[Any], width: int, *, count_width: int) -> Line:
         (f"{'' if table.number is None else table.number:>2}", "dim"),
         (glyphs().filled if table.taken else " ", "accent"),
         (padded(cut(name, room), room), "dim" if table.is_idle else ""),
-        (f"{stage} {table.count:>{count_width},}", "dim"),
+        (stage, "dim"),
+        *counts,
     ]
+
+
+def _packet_counts(table: RuleTable[Any]) -> Line:
+    packets = "" if table.packets is None else short_count(table.packets)
+    drops = short_count(table.drops) if table.drops else ""
+    return [(f"{packets:>5}", "" if table.packets else "dim"), (f"{drops:>6}", "warn")]
+
+
+def packet_headings(width: int) -> Line:
+    """Return the line above tables that have packets and drops."""
+    drops = tr("DROPS")
+    titles = f"{tr('PACKETS')}{' ' * (6 - cell_len(drops))}{drops}"
+    return [(" " * (width - cell_len(titles)) + titles, "dim")]
 
 
 def table_details(stage: str, width: int, _height: int) -> list[Line]:

@@ -27,6 +27,13 @@ BROWSER_COMMANDS = (
     Command(
         "flows.filter", Shortcut.FILTER, N_("Filter: a pod, port=80, table=12, or any text"), N_("/filter")
     ),
+    Command(
+        "flows.drops",
+        Shortcut.PROBLEMS,
+        N_("Show only the rules that drop packets, or all"),
+        N_("drops"),
+        action="only_drops",
+    ),
     Command("flows.unfold", Shortcut.UNFOLD, N_("Unfold or fold similar rules")),
     object_command("flows"),
 )
@@ -36,6 +43,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
     """Rules in the order in which they are evaluated. It opens on the table ``stage``, filtered by ``text``."""
 
     AUTO_FOCUS = ""
+    stage_of_drops = ""  # the table to select when only drops are shown
     is_jump = False  # a cross reference opened it with its filter, so Esc returns at once
 
     def __init__(self, renderer: RuleRenderer[R], stage: str, text: str) -> None:
@@ -43,6 +51,7 @@ class BrowserScreen(BaseScreen, Generic[R]):
         self.browser = RuleBrowser(renderer)
         self.stage = stage  # the table to select when the filter changes
         self.text = text
+        self.only_drops = False
         self.total = 0  # flows
         self.shown: Sequence[RuleTable[R]] = ()
         self.in_rules = bool(stage or text)  # the rules have the focus, not the tables
@@ -71,10 +80,11 @@ class BrowserScreen(BaseScreen, Generic[R]):
     def facts(self) -> list[Piece]:
         if not self.taken_at:
             return []
-        if not self.text:
+        if not (self.text or self.only_drops):
             return [(plural(self.total, "{count:,} flow", "{count:,} flows"), "")]
         shown = sum(table.count for table in self.shown)
-        return [(tr("{shown:,} of {total:,} flows", shown=shown, total=self.total), "")]
+        count: Piece = (tr("{shown:,} of {total:,} flows", shown=shown, total=self.total), "")
+        return [(tr("only drops"), "accent"), count] if self.only_drops else [count]
 
     def show_load_error(self, paragraphs: Sequence[str]) -> bool:
         if self.taken_at:
@@ -130,6 +140,20 @@ class BrowserScreen(BaseScreen, Generic[R]):
         elif (rule := self.selected_rule()) is not None:
             self.explain_rule(rule)
 
+    def action_only_drops(self) -> None:
+        self.keep_table()
+        self.only_drops = not self.only_drops
+        if self.only_drops:
+            self.stage = self.stage_of_drops or self.stage
+        if self.taken_at:
+            self.apply_filter()
+
+    def why_empty(self) -> str:
+        """Return which filter hides all flows; "" if there is none."""
+        if self.only_drops:
+            return tr("No matching rule drops packets. Press ! to show the others.")
+        return tr("No match for {text!r}. Esc clears the filter.", text=self.text) if self.text else ""
+
     def action_unfold(self) -> None:
         self.browser.rules.toggle_all()
 
@@ -139,6 +163,8 @@ class BrowserScreen(BaseScreen, Generic[R]):
     async def action_back(self) -> None:
         if self._entered_rules and not self.back_clears_filter():
             self.set_focus(self.browser.tables)
+        elif self.only_drops and not self.back_clears_filter():
+            self.action_only_drops()
         elif self.is_jump and not self.back_clears_filter():
             await self.app.pop_screen()
         else:

@@ -22,7 +22,7 @@ from ko_tui.render.lines import Piece, named, table_lines
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, flow_uuids, load_flows
-from ko_tui.screens.flows.logical_filter import flow_test
+from ko_tui.screens.flows.logical_filter import dropping, flow_test
 from ko_tui.screens.frame.jumps import open_trace
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.util.filters import read_filter
@@ -176,10 +176,11 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.browser.rules.pattern = parsed.pattern
         if is_register(self.text):
             self.browser.followed = self.text
+        test = flow_test(self.text, self.subjects.names, self.loaded.row_texts)
         search = partial(
-            self.pipelines.matching, flow_test(self.text, self.subjects.names, self.loaded.row_texts)
+            self.pipelines.matching, dropping(test, self.pipelines.version) if self.only_drops else test
         )
-        if not parsed.words:
+        if not (parsed.words or self.only_drops):
             self._show(self.pipelines.tables)
         elif self.total <= MAX_DESCRIBED_FLOWS:
             self._show(search())
@@ -190,9 +191,7 @@ class FlowsScreen(BrowserScreen[Twins]):
 
     def _show(self, tables: Sequence[RuleTable[Twins]]) -> None:
         self.shown = tables
-        empty = tr("This switch or router has no flows.")
-        if self.text:
-            empty = tr("No match for {text!r}. Esc clears the filter.", text=self.text)
+        empty = self.why_empty() or tr("This switch or router has no flows.")
         stages = [table.stage for table in tables]
         stage = next(
             (stage for stage in (self.text, self.stage) if stage in stages), _stage_of_policies(stages)

@@ -11,7 +11,9 @@ from ko_tui.backend.model.flows.logical import logical_flows
 from ko_tui.backend.model.flows.pipeline import TracedFlows
 from ko_tui.backend.model.flows.subjects import PLAIN_WORDS, find_subjects
 from ko_tui.ovn.explain.dataflow import is_register, registers_read, registers_written, share_bits
+from ko_tui.ovn.explain.rules import verdict_of
 from ko_tui.ovn.output.lflow_list import parse_flow
+from ko_tui.ovn.versions import OvnVersion
 from ko_tui.screens.flows.loaded_flows import LoadedFlows, load_flows
 from ko_tui.util.filters import read_filter
 from ko_tui.util.regex import regex
@@ -50,6 +52,16 @@ def flow_test(
     test = _text_test(text, names)
     texts = row_texts or {}
     return lambda line: test(f"{line.decode(errors='replace')} {texts.get(line, '')}")
+
+
+def dropping(test: Callable[[bytes], object], version: OvnVersion) -> Callable[[bytes], object]:
+    """Return a test for the flows that pass ``test`` and drop or reject packets, themselves or by their verdict."""
+
+    def drops(line: bytes) -> bool:
+        flow = parse_flow(line.decode(errors="replace"))
+        return flow.known and verdict_of(flow.stage, flow.actions, version) in ("drop", "reject")
+
+    return lambda line: test(line) and drops(line)
 
 
 def _text_test(text: str, names: Sequence[str]) -> Callable[[str], object]:

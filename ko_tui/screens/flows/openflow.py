@@ -7,13 +7,16 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
+from ko_tui.backend.commands.drops.node_counters import can_drop
+from ko_tui.backend.commands.drops.tables import counted_tables
 from ko_tui.backend.model.flows.openflow import NodeFlows, dump_flows, southbound_rows
-from ko_tui.backend.model.flows.openflow_tables import busiest_table, openflow_tables, stage_of
+from ko_tui.backend.model.flows.openflow_tables import BUSIEST, busiest_table, stage_of
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, decode, rates
+from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.flows.openflow import openflow_lines
 from ko_tui.render.flows.openflow_rules import OpenFlowRules
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
@@ -41,11 +44,14 @@ class LoadedDump(NamedTuple):
     tables: Sequence[RuleTable[Rate]]
     texts: dict[str, str]
 
-    def matching(self, text: str) -> list[RuleTable[Rate]]:
+    def matching(self, text: str, *, only_drops: bool = False) -> list[RuleTable[Rate]]:
         """Return the tables with the flows that match a filter."""
         dump = self.rules.dump
-        matches = filter_flows(self.rates, text, lambda rate: stage_of(dump, rate.flow), self._text)
-        return openflow_tables(dump, matches)
+        flows = [
+            rate for rate in self.rates if not only_drops or can_drop(rate.flow, dump.version or DEFAULT)
+        ]
+        matches = filter_flows(flows, text, lambda rate: stage_of(dump, rate.flow), self._text)
+        return _listed_tables(dump, matches)
 
     def _text(self, rate: Rate) -> str:
         raw = rate.flow.raw
@@ -60,6 +66,7 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     mode = "openflow"
     topic = "dump"
+    stage_of_drops = BUSIEST
     commands: ClassVar[tuple[Command, ...]] = (
         *BROWSER_COMMANDS,
         Command("openflow.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
@@ -90,7 +97,7 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         with suppress(KoError):  # without pods, ports keep OVN's names
             endpoints = session.inventory(cancel=cancel).endpoints
         flows = rates(previous.flows, dump.flows, dump.taken_at - previous.taken_at)
-        return LoadedDump(OpenFlowRules(dump, endpoints), flows, openflow_tables(dump, flows), {})
+        return LoadedDump(OpenFlowRules(dump, endpoints), flows, _listed_tables(dump, flows), {})
 
     def show_result(self, result: LoadedDump) -> None:
         self.keep_table()
@@ -106,27 +113,24 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     def apply_filter(self) -> None:
         self.cancel_task("filter")
-        if not self.text:
+        if not (self.text or self.only_drops):
             self._show(self.loaded.tables)
             return
-        search = partial(self.loaded.matching, self.text)
+        search = partial(self.loaded.matching, self.text, only_drops=self.only_drops)
         pause = TYPING_PAUSE if self.typing else 0
         self.run_task("filter", lambda _, cancel: [] if cancel.wait(pause) else search(), self._show)
 
     def _show(self, tables: Sequence[RuleTable[Rate]]) -> None:
-        self.shown = tables
-        busiest = busiest_table(self.loaded.rates)
-        listed = [busiest, *tables] if busiest.count and not self.text else tables
-        empty = tr("br-int has no flows on this node.")
-        if self.text.startswith("cookie="):
+        self.shown = [table for table in tables if table.stage != BUSIEST]
+        empty = self.why_empty() or tr("br-int has no flows on this node.")
+        if self.text.startswith("cookie=") and not self.only_drops:
             empty = tr(
                 "{node} has no OpenFlow flow with this cookie. A node gets only the flows that its own ports need.",
                 node=self.node,
             )
-        elif self.text:
-            empty = tr("No match for {text!r}. Esc clears the filter.", text=self.text)
-        stage = self.stage or next((table.stage for table in tables), "")
-        self.browser.show(listed, total=len(self.loaded.tables), stage=stage, empty=empty)
+        is_listed = any(table.stage == self.stage for table in tables)
+        stage = self.stage if is_listed else next((table.stage for table in self.shown), "")
+        self.browser.show(tables, total=len(self.loaded.tables), stage=stage, empty=empty)
         self.update_title()
 
     def explain_rule(self, rule: Rate) -> None:
@@ -212,6 +216,12 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     def exact_commands(self) -> list[str]:
         return [self.dump.command] if self.dump.command else []
+
+
+def _listed_tables(dump: NodeFlows, flows: Sequence[Rate]) -> list[RuleTable[Rate]]:
+    """Return the tables of some flows, after the list of the busiest of them."""
+    busiest = busiest_table(flows)
+    return [*([busiest] if busiest.count else ()), *counted_tables(dump, flows)]
 
 
 def _rate_hint(flows: Sequence[Rate]) -> str:

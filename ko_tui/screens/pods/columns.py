@@ -3,59 +3,117 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.i18n import N_
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.endpoint import state_piece, state_rank
-from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece, Tone
 from ko_tui.screens.pods.filter import SHORT_KINDS
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.commands.pod_states.cells import PodCells
     from ko_tui.backend.model.finding import Finding
 
 _HEALTHY_PHASES = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
 _AFTER_ALL_ADDRESSES = (9, 0)
+_WIDE = 110
+_NARROW_CELLS = (4, 4, 4, 4, 8)
+_WIDE_CELLS = (5, 7, 4, 4, 14)
+_SHOWN_BY_GROUPS = {
+    "node": ("NODE",),
+    "namespace": ("NAMESPACE",),
+    "workload": ("NAMESPACE",),
+    "subnet": ("SUBNET", "VPC"),
+}
 
 
-def default_columns(states: Mapping[str, Finding]) -> list[Column[Endpoint]]:
-    """Return the columns that are shown if they fit. ``states`` are the network states by endpoint key."""
+def default_columns(states: Mapping[str, PodCells]) -> list[Column[Endpoint]]:
+    """Return the columns that are shown if they fit. ``states`` are the cells by endpoint key."""
 
-    def state(row: Endpoint) -> Piece:
-        return state_piece(states.get(row.key))
+    def state(row: Endpoint) -> Finding | None:
+        return states[key].state if (key := row.key) in states else None
 
     return [
-        Column(N_("KIND"), lambda row: SHORT_KINDS.get(row.kind, row.kind), "dim", 4, 4, rank=2),
+        Column(N_("KIND"), lambda row: SHORT_KINDS.get(row.kind, row.kind), "dim", 4, 4, rank=9),
         Column(N_("NAMESPACE"), lambda row: row.namespace, "dim", 11, 24),
-        Column(N_("NAME"), lambda row: row.short_name, _name_tone, 23, 52, middle=True, shown=_name),
+        Column(N_("NAME"), lambda row: row.short_name, _name_tone, 16, 44, middle=True, shown=_name),
         Column(
             N_("IP"),
             lambda row: ", ".join((*row.ips, *row.outside)),
             "name",
             15,
             39,
+            rank=2,
             key=_address_key,
             shown=lambda row: row.ips[0] if row.ips else "",
         ),
+        node_column(lambda row: row.node, rank=0),
+        *(_cell_column(states, name) for name in CELL_TITLES),
+        Column(N_("STATE"), _phase, _phase_tone, 9, 12, rank=3),
+        Column(N_("SUBNET"), lambda row: row.switch, "", 11, 24, rank=3),
+        Column(N_("VPC"), lambda row: row.vpc, "", 11, 20, rank=4),
+        Column(N_("PORTS"), lambda row: ", ".join(row.ports), "dim", 8, 24, rank=5),
         Column(
             N_("NETWORK"),
-            lambda row: state(row)[0],
-            lambda row: state(row)[1] or "dim",
-            12,
-            60,
-            is_answer=True,
-            shown=lambda row: state(row)[0] or _final_phase(row),
-            key=lambda row: state_rank(states.get(row.key)),
+            lambda row: state_piece(state(row))[0],
+            lambda row: state_piece(state(row))[1],
+            40,
+            40,
+            rank=10,
+            shown=lambda row: state_piece(state(row))[0].ljust(40),
+            key=lambda row: state_rank(state(row)),
         ),
-        node_column(lambda row: row.node, rank=3),
-        Column(N_("STATE"), _phase, _phase_tone, 9, 12, rank=1),
-        Column(N_("SWITCH"), lambda row: row.switch, "", 11, 24, rank=6),
-        Column(N_("VPC"), lambda row: row.vpc, "", 11, 20, rank=7),
-        Column(N_("PORTS"), lambda row: ", ".join(row.ports), "dim", 8, 40, rank=8),
     ]
+
+
+def cell_of(state: PodCells | None, name: str) -> Piece:
+    """Return the short form of a cell; it is empty for a row without cells."""
+    if state is None or not state.cells:
+        return "", ""
+    from ko_tui.render.pod_cells import cell_piece  # not before the first paint
+
+    return cell_piece(state, name)
+
+
+def _cell_column(states: Mapping[str, PodCells], name: str) -> Column[Endpoint]:
+    def rank(row: Endpoint) -> int:
+        from ko_tui.render.pod_cells import cell_rank  # as above
+
+        return cell_rank(states.get(row.key), name)
+
+    def policies(row: Endpoint) -> str:
+        state = states.get(row.key)
+        return " ".join(item.name for item in state.cells[name].policies) if state and state.cells else ""
+
+    if name == "policy":
+        return Column(CELL_TITLES[name], policies, rank=1, key=rank)
+    return Column(CELL_TITLES[name], lambda row: cell_of(states.get(row.key), name)[0], key=rank, is_id=True)
+
+
+def sized_columns(columns: Sequence[Column[Endpoint]], by: str, width: int) -> list[Column[Endpoint]]:
+    """Return the columns for a layout: cells have fixed widths, and what the groups show has none."""
+    sizes = dict(zip(CELL_TITLES.values(), _WIDE_CELLS if width >= _WIDE else _NARROW_CELLS, strict=True))
+    sizes |= dict.fromkeys(_SHOWN_BY_GROUPS.get(by, ()), 0)
+    return [
+        _fixed(column, sizes[column.title]) if column.title in sizes else _scaled(column, width)
+        for column in columns
+    ]
+
+
+def _scaled(column: Column[Endpoint], width: int) -> Column[Endpoint]:
+    """Return a column with limits that give the spare room to the names of pods before those of nodes."""
+    if column.title == "NAME" and width >= _WIDE:
+        return replace(column, least=width // 5)
+    return replace(column, most=max(column.least, width // 7)) if column.is_host else column
+
+
+def _fixed(column: Column[Endpoint], size: int) -> Column[Endpoint]:
+    return replace(column, least=size, most=size, shown=lambda _row: " " * size)
 
 
 def optional_columns() -> list[Column[Endpoint]]:
@@ -64,7 +122,7 @@ def optional_columns() -> list[Column[Endpoint]]:
         Column(N_("MAC"), lambda row: row.mac, "dim", 17, 17, is_id=True),
         Column(N_("LSP"), lambda row: row.lsp, "dim", 12, 40, middle=True),
         Column(N_("CIDR"), lambda row: row.cidr, "dim", 12, 40),
-        Column(N_("GATEWAY"), lambda row: row.gateway, "dim", 12, 40),
+        Column(N_("GATEWAY-IP"), lambda row: row.gateway, "dim", 12, 40),
         Column(N_("VLAN"), lambda row: row.vlan, "dim", 4, 6),
         Column(
             N_("RESTARTS"), lambda row: str(row.restarts or ""), "warn", 8, 8, key=lambda row: row.restarts
@@ -86,11 +144,6 @@ def _phase_tone(endpoint: Endpoint) -> Tone:
     return "dim" if _phase(endpoint) in _HEALTHY_PHASES else "warn"
 
 
-def _final_phase(endpoint: Endpoint) -> str:
-    """Return the phase of a pod that has ended. It explains an empty NETWORK cell where STATE does not fit."""
-    return f"{glyphs().dot} {endpoint.phase}" if endpoint.phase in ("Succeeded", "Failed") else ""
-
-
 def _address_key(endpoint: Endpoint) -> tuple[int, int]:
     try:
         address = ipaddress.ip_address(endpoint.ips[0])
@@ -100,7 +153,9 @@ def _address_key(endpoint: Endpoint) -> tuple[int, int]:
 
 
 def _name(endpoint: Endpoint) -> str:
-    """Return the name, with a prefix for a Service because KIND may not fit."""
+    """Return the name, with a prefix for a Service or node because KIND may not fit."""
+    if endpoint.kind == "node":
+        return endpoint.display_key
     return f"svc/{endpoint.short_name}" if endpoint.kind == "service" else endpoint.short_name
 
 

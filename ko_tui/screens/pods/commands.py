@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.screens.frame.links import object_of_endpoint
-from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.frame.table import TableScreen
 from ko_tui.screens.registry import make_screen
 
@@ -49,7 +48,7 @@ class EndpointCommands:
             await self._navigator.visit("trace", f"to {endpoint.key}")
 
     def action_reach_to(self) -> None:
-        """Show which sources reach the endpoint on its first port; prompt for a port if it has none."""
+        """Show which sources reach the endpoint on its first port; without one, on any port."""
         endpoint = self._screen.selected_row()
         if endpoint is None:
             return
@@ -60,10 +59,7 @@ class EndpointCommands:
             return default_port(endpoint, session)
 
         def open_reach(port: str) -> None:
-            if port:
-                self._screen.run_line(f"reach {endpoint.key} {port}")
-            else:
-                open_command_prompt(self._screen, f"reach {endpoint.key} tcp ")
+            self._screen.run_line(f"reach {endpoint.key} {port}".strip())
 
         self._screen.run_task("port", find_port, open_reach, label=tr("finding its port"), opens_screen=True)
 
@@ -71,11 +67,6 @@ class EndpointCommands:
         """Show which Services the endpoint can connect to."""
         if (endpoint := self._screen.selected_row()) is not None:
             self._screen.app.push_screen(make_screen("reach", f"--from ~^{endpoint.key}$"))
-
-    def action_why(self) -> None:
-        """Run ``:why``, which checks each step of the endpoint's network setup."""
-        if (endpoint := self._screen.selected_row()) is not None:
-            self._screen.run_line(f"why {endpoint.key}")
 
     def action_changes(self) -> None:
         if (endpoint := self._screen.selected_row()) is not None:

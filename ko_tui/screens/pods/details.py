@@ -14,7 +14,7 @@ from ko_tui.render.endpoint import endpoint_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.frame.worker import WorkerScreen
-from ko_tui.widgets.side_pane import SidePane
+from ko_tui.widgets.link_pane import LinkPane
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -38,7 +38,7 @@ _POD_SECTIONS = {"detail-services", "detail-policies", "detail-annotations"}
 _SECTIONS_BY_KIND = {"service": {"detail-backends"}, "address": set(), "node": {"detail-annotations"}}
 
 
-class EndpointDetails(SidePane):
+class EndpointDetails(LinkPane):
     """Shows an endpoint at once, and each section as it arrives. The tasks run on ``worker``."""
 
     def __init__(self, worker: WorkerScreen) -> None:

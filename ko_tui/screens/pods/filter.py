@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.model.finding import Finding
+    from ko_tui.backend.commands.pod_states.cells import PodCells
     from ko_tui.screens.frame.table import TableScreen
     from ko_tui.screens.pods.queries import ClosestRows
 
@@ -31,14 +31,14 @@ SHORT_KINDS = {  # the KIND column and the value of -k, by the kind of an endpoi
     "address": "ip",
 }
 _OPTION = regex(
-    r"\s*(?:(?P<flag>--problems)(?!\S)|(?P<name>-[nlk]|--by)(?:\s+(?:'(?P<quoted>[^']*)'?|(?P<plain>\S*))|$))\s*"
+    r"\s*(?:(?P<flag>--problems)(?!\S)|(?P<name>-[nlk]|--(?:by|node|subnet|vpc|name))(?:\s+(?:'(?P<quoted>[^']*)'?|(?P<plain>\S*))|$))\s*"
 )
 _HEALTHY = ("ok", "info", "skipped")
 
 
 @dataclass(frozen=True, slots=True)
 class PodFilter:
-    """The options ``-n NAMESPACE``, ``-l SELECTOR``, ``-k KIND``, ``--problems`` and ``--by``, then a search text."""
+    """The options ``-n NAMESPACE``, ``-l SELECTOR``, ``-k KIND`` and those named like a field, then a search text."""
 
     namespace: str = ""
     selector: str = ""
@@ -46,19 +46,35 @@ class PodFilter:
     text: str = ""
     problems: bool = False
     by: str = ""
+    node: str = ""  # like the following, a whole name
+    subnet: str = ""
+    vpc: str = ""
+    name: str = ""
 
-    def allows(self, uids: frozenset[str] | None, states: Mapping[str, Finding], row: Endpoint) -> bool:
+    def allows(self, uids: frozenset[str] | None, states: Mapping[str, PodCells], row: Endpoint) -> bool:
         """Return whether a row passes the options. ``uids`` are those that the selector matches, if known."""
-        if self.problems and (row.key not in states or states[row.key].severity in _HEALTHY):
+        if self.problems and (row.key not in states or states[row.key].state.severity in _HEALTHY):
             return False
         return (
             self.namespace in ("", row.namespace)
             and self.kind in ("", SHORT_KINDS.get(row.kind))
+            and self.node in ("", row.node)
+            and (not self.subnet or (self.subnet == row.switch and not row.host_network))
+            and self.vpc in ("", row.vpc)
+            and self.name in ("", row.name)
             and (uids is None or row.uid in uids)
         )
 
     def __str__(self) -> str:
-        options = {"-n": self.namespace, "-l": self.selector, "-k": self.kind}
+        options = {
+            "-n": self.namespace,
+            "-l": self.selector,
+            "-k": self.kind,
+            "--node": self.node,
+            "--subnet": self.subnet,
+            "--vpc": self.vpc,
+            "--name": self.name,
+        }
         given = (f"{name} {shlex.quote(value)}" for name, value in options.items() if value)
         return " ".join(filter(None, [*given, "--problems" if self.problems else "", self.text]))
 
@@ -70,7 +86,8 @@ def parse_pod_filter(text: str) -> PodFilter:
         options[option["name"] or option["flag"]] = option["quoted"] or option["plain"] or ""
         text = text[option.end() :]
     namespace, selector, kind, by = (options.get(name, "") for name in ("-n", "-l", "-k", "--by"))
-    return PodFilter(namespace, selector, kind, text, "--problems" in options, by)
+    names = (options.get(name, "") for name in ("--node", "--subnet", "--vpc", "--name"))
+    return PodFilter(namespace, selector, kind, text, "--problems" in options, by, *names)
 
 
 def row_pattern(text: str) -> str:
@@ -94,7 +111,7 @@ class PodTableFilter:
     """
 
     def __init__(
-        self, screen: TableScreen[Endpoint], states: Mapping[str, Finding], on_closest: Callable[[], object]
+        self, screen: TableScreen[Endpoint], states: Mapping[str, PodCells], on_closest: Callable[[], object]
     ) -> None:
         self._screen = screen
         self._states = states
@@ -111,7 +128,9 @@ class PodTableFilter:
         pod_filter = parse_pod_filter(text)
         self._select_by_labels(pod_filter.selector)
         allows = partial(pod_filter.allows, self._selected_uids, self._states)
-        has_options = bool(pod_filter.namespace or pod_filter.kind or pod_filter.problems)
+        has_options = pod_filter != PodFilter(
+            selector=pod_filter.selector, text=pod_filter.text, by=pod_filter.by
+        )
         has_options |= self._selected_uids is not None
         address = canonical_address(pod_filter.text)
         if address:  # as a text, 10.16.0.1 would also match 10.16.0.10

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
@@ -11,13 +11,16 @@ from ko_tui.backend.commands.whois.owners import Owner, read_index
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.i18n import N_, plural, tr
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.columns import Column
 from ko_tui.render.lines import Line, points, section, text_lines
+from ko_tui.render.links import link
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
+from ko_tui.screens.pods.links import rows_of
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.link_pane import LinkPane
 from ko_tui.widgets.shortcuts import Shortcut
-from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -41,6 +44,14 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         pane_command("policies"),
     )
 
+    def __init__(self, only: ObjectRef | None = None) -> None:
+        """With ``only``, it shows that policy with its details."""
+        super().__init__()
+        self._only = only
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (*self.query_one(LinkPane).hints(), *super().hints())
+
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Owner]] = [
             Column(N_("KIND"), lambda policy: policy.ref.kind, "dim", 13, 26, rank=1),
@@ -51,20 +62,28 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         empty = tr("Waiting for the policies.")
         yield from self.panes(
             LineTable(columns, identity=lambda policy: policy.name, empty=empty),
-            SidePane(id="policy", title=tr("Details")),
+            LinkPane(id="policy", title=tr("Details")),
             self.heading,
         )
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Owner]:
         index = read_index(session)
         self.report_caveats(cancel, index.problems)
+        if only := self._only:
+            return [
+                owner for owner in index.owners if (owner.ref.kind, owner.ref.path) == (only.kind, only.path)
+            ]
         return [owner for owner in index.owners if owner.ref.kind in self.kinds]
 
     def show_result(self, result: list[Owner]) -> None:
         self.table.empty = (
             tr("None among the objects that could be read.") if self.caveats else tr("The cluster has none.")
         )
+        if self._only and not self.caveats:
+            self.table.empty = tr("{name} does not exist.", name=self._only.path)
         self.table.show(result)
+        if self._only and result and not self.taken_at:
+            self.action_other_pane()
         self.mark_loaded(plural(len(result), "{count} item", "{count:,} items"))
         self.show_details()
 
@@ -84,8 +103,26 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         self.run_task(
             "selected",
             lambda session, _cancel: selected_pods(session, policy.ref),
-            lambda pods: self.pane.show_titled([*lines, *section(tr("Pods"), points(pods))], stay=True),
+            lambda pods: self.pane.show_titled(
+                [*lines, *section(tr("Pods"), ([link("Pod", pod)] for pod in pods))], stay=True
+            ),
         )
+
+    def activate_line(self) -> None:
+        if self.pane.display:
+            self.pane.focus()
+        else:
+            super().activate_line()
+
+    def on_link_pane_opened(self, event: LinkPane.Opened) -> None:
+        """Open a pod: its row, or its checks if the Pods screen is below this one."""
+        if self._only:
+            self.run_line(f"why {event.link.path}")
+        else:
+            self.navigator.begin_visit("pods", rows_of(event.link.kind, event.link.path))
+
+    async def action_back(self) -> None:
+        await (self.navigator.back() if self._only else super().action_back())
 
     def object_of(self, row: Owner) -> ObjectLookup:
         return row.ref

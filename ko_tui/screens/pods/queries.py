@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rapidfuzz import fuzz, process
 
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.source import NODES, PODS, SERVICES, Cancel
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.commands.pods.policies import policies_of
@@ -18,6 +19,7 @@ from ko_tui.backend.commands.whois.owners import canonical
 from ko_tui.backend.commands.whois.query import whois
 from ko_tui.backend.model.facts.pod_annotations import describe_annotations
 from ko_tui.backend.model.facts.switch_ports import interface_of
+from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import allowed_ports, first_port
 from ko_tui.backend.model.names.selection import pod_filter
 from ko_tui.backend.model.names.syntax import parse_resource
@@ -26,9 +28,10 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.render.endpoint import annotation_lines, interface_lines, related_lines, row_lines
 from ko_tui.render.lines import Line, plain
-from ko_tui.render.report import report_lines
+from ko_tui.render.report import step_lines
 from ko_tui.render.whois import whois_lines
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
+from ko_tui.screens.pods.groups import SubnetFacts
 from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_text
 
@@ -118,6 +121,14 @@ def select_uids(selector: str, session: Cluster, cancel: Cancel) -> frozenset[st
     return frozenset(item.metadata.uid for listing in listings for item in listing.items)
 
 
+def subnet_facts(session: Cluster) -> dict[str, SubnetFacts]:
+    """Return the VPC and the addresses of each subnet, by its name. Raises ClusterError."""
+    return {
+        item.name: SubnetFacts(item.vpc, item.spec.cidr_block, item.spec.gateway, item.free_ips)
+        for item in list_optional(session, Subnet)
+    }
+
+
 def default_port(endpoint: Endpoint, session: Cluster) -> str:
     """Return "PROTOCOL PORT" for the first port that an endpoint serves or a policy allows; "" for none."""
     port = first_port(endpoint, {}) or first_port(endpoint, allowed_ports(session))
@@ -131,7 +142,7 @@ def read_section(section: str, endpoint: Endpoint, session: Cluster) -> Sequence
 
 def _network(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:
     checks = pod_network(session, endpoint, *endpoint.attached).checks
-    return report_lines(checks, UNFOLDED_WIDTH, show_passed=True, in_order=True)
+    return step_lines(checks, UNFOLDED_WIDTH)
 
 
 def _backends(session: Cluster, endpoint: Endpoint) -> Sequence[Line]:

@@ -2,31 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
+from textual.containers import Container
 from textual.timer import Timer
 from textual.widget import Widget
 
+from ko_tui.errors import KoError
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.render.endpoint import state_piece, unchecked_legend
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.demo_guide import FIRST_POD, show_hint
 from ko_tui.screens.frame.links import object_of_endpoint
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.screens.pods.column_commands import ColumnCommands
-from ko_tui.screens.pods.columns import default_columns, optional_columns
 from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
 from ko_tui.screens.pods.details import EndpointDetails
 from ko_tui.screens.pods.filter import PodTableFilter, parse_pod_filter
+from ko_tui.screens.pods.groups import GroupKey, SubnetFacts
+from ko_tui.screens.pods.links import open_policy, rows_of
+from ko_tui.screens.pods.rows import group_sentence, row_sentence
 from ko_tui.screens.pods.states import StateReader
+from ko_tui.screens.pods.table import PodTable
 from ko_tui.screens.pods.updates import InventoryChanged, InventoryUpdates
-from ko_tui.screens.registry import make_screen
 from ko_tui.util.clock import now
+from ko_tui.widgets.bars import KeyBar, SentenceBar
 from ko_tui.widgets.commands import Command, logs_command, object_command
-from ko_tui.widgets.line_table import SAMPLE_ROWS, haystack_of
-from ko_tui.widgets.live_table import LiveTable
+from ko_tui.widgets.line_table import haystack_of
+from ko_tui.widgets.link_pane import LinkPane
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 
@@ -35,15 +39,30 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.cluster.inventory import Inventory
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.model.finding import Finding
+    from ko_tui.backend.commands.pod_states.cells import Cell, PodCells
+    from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.frame.links import ObjectLookup
 
-HEADING = N_("Pods, nodes and Services")
+HEADINGS = {
+    "": N_("Pods, nodes and Services"),
+    "node": N_("Pods by node"),
+    "subnet": N_("Pods by VPC and subnet"),
+    "namespace": N_("Pods by namespace"),
+    "workload": N_("Pods by workload"),
+}
+_COMMON = {
+    "node": N_("{count:,} problems, all on node {name}"),
+    "subnet": N_("{count:,} problems, all in subnet {name}"),
+    "namespace": N_("{count:,} problems, all in namespace {name}"),
+    "workload": N_("{count:,} problems, all in workload {name}"),
+}
+_NEXT_GROUPING = {"": "node", "node": "subnet", "subnet": "namespace"}
+_ENTER_HINTS = {"": N_("open"), "port": N_("why"), "policy": N_("policy")}
+SUBNET_SECONDS = 30.0  # between two readings of the free addresses
 COMPLETION_DELAY = 10.0  # seconds until new endpoints are offered for completion
 FIRST_ROWS = 100  # of a long list are shown while the rest is loading
 GROWTH_FACTOR = 8  # and again whenever it is this many times longer, since showing takes time for every row
 _PASSED = ("ok", "skipped")
-_KIND_ORDER = {"node": 1, "service": 2}  # pods come first
 
 
 class PodListing(NamedTuple):
@@ -54,18 +73,32 @@ class PodListing(NamedTuple):
     warning: str = ""
 
 
+class _View(NamedTuple):
+    """What Esc restores after Enter has opened other rows."""
+
+    filter: str
+    by: str
+    selected: str | GroupKey
+    has_pane: bool
+
+
 class PodsScreen(DetailsScreen["Endpoint"]):
     """The list of endpoints, and the details of the selected one."""
 
     mode = "pods"
-    enter_hint = N_("details")
     topic = "inventory"
     activity = N_("listing pods")
     commands: ClassVar[tuple[Command, ...]] = (
+        Command(
+            "pods.groups",
+            Shortcut.GROUP,
+            N_("Group by node, by VPC and subnet, or by namespace"),
+            N_("group"),
+        ),
         Command("pods.trace-from", Shortcut.TRACE, N_("Trace from this endpoint"), N_("trace from")),
         Command("pods.trace-to", Shortcut.TRACE_TO, N_("Trace to this endpoint"), N_("trace to")),
         Command(
-            "pods.who", Shortcut.REACH, N_("Show which sources can connect"), N_("reach"), action="reach_to"
+            "pods.who", Shortcut.REACH, N_("Show which sources can connect"), N_("who"), action="reach_to"
         ),
         Command("pods.reaches", None, N_("Show which Services it can connect to"), action="reach_from"),
         Command(
@@ -78,12 +111,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         Command(
             "pods.problems", Shortcut.PROBLEMS, N_("Sort by network state, problems first"), N_("problems")
         ),
-        Command(
-            "pods.groups",
-            Shortcut.GROUP,
-            N_("Group by workload or namespace, with the worst network state"),
-            N_("groups"),
-        ),
+        Command("pods.unfold", Shortcut.UNFOLD, N_("Unfold or fold all groups")),
         Command("pods.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), N_("flows")),
         Command("pods.openflow", Shortcut.OPENFLOW, N_("Show its OpenFlow flows on its node")),
         Command("pods.capture", Shortcut.CAPTURE, N_("Capture its packets"), N_("capture")),
@@ -112,34 +140,42 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def __init__(self) -> None:
         super().__init__()
         self.inventory: Inventory | None = None
-        self.states: dict[str, Finding] = {}  # by endpoint key; shared with the columns and the filter
+        self.states: dict[str, PodCells] = {}  # by endpoint key; shared with the columns and the filter
         self.state_reader = StateReader(self, self._show_states)
         self.updates = InventoryUpdates(self, self._update_rows)
-        self._filter = PodTableFilter(self, self.states, self._update_pane)
+        self._filter = PodTableFilter(self, self.states, self.show_details)
         self._columns = ColumnCommands(self)
         self.add_commands(self._columns, EndpointCommands(self))
         self._notice_is_on_list = False  # so it may be cleared, unlike a message from another screen
-        self._notice_is_on_row = False
+        self._hints: Sequence[tuple[str, str]] = ()
+        self._views: list[_View] = []
         self._completion_timer: Timer | None = None
 
     def body(self) -> Iterable[Widget]:
-        table: LiveTable[Endpoint] = LiveTable(
-            default_columns(self.states),
-            identity=lambda row: (row.kind, row.key),
-            group=_object_id,
-            default_sort_key=_api_server_order,
-            optional_columns=optional_columns(),
-            empty=N_("Waiting for the cluster's pods."),
-            id="endpoints",
-        )
-        return self.panes(table, EndpointDetails(self), HEADING)
+        details = EndpointDetails(self)
+        details.display = False
+        panel = ListPanel(PodTable(self.states), SentenceBar(), title=HEADINGS[""])
+        yield Container(panel, details, classes="panes")
 
     @property
-    def table(self) -> LiveTable[Endpoint]:
-        return self.query_one(LiveTable)
+    def table(self) -> PodTable:
+        return self.query_one(PodTable)
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        if hints := self.query_one(LinkPane).hints():
+            return (*hints, *super().hints())
+        action = _ENTER_HINTS.get(self.table.cell, N_("trace"))
+        if group := self.table.current_group:
+            action = N_("fold") if group.is_open else N_("unfold")
+        return (("enter", tr(action)), ("← →", tr("cell")))
+
+    def share_height(self) -> None:
+        super().share_height()
+        self.query_one(SentenceBar).display = not (self.pane.display and self.is_stacked)
 
     def set_up(self) -> None:
         self._columns.restore()
+        self.set_interval(SUBNET_SECONDS, self._read_subnets)
 
     def on_unmount(self) -> None:
         self.updates.stop()
@@ -166,7 +202,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if isinstance(progress, list):
             if self.inventory is None and len(progress) > self.table.count:
                 self.table.show(progress)
-                self._update_pane()
+                self.show_details()
         elif self.inventory is None:
             self.count_text = tr("{count:,} so far", count=progress)
             self.update_title()
@@ -183,6 +219,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self._update_completions()
         self.updates.follow(inventory)
         self.state_reader.resume()
+        self._read_subnets()
         self.mark_loaded(tr("{count:,} items", count=self.table.count), inventory.taken_at)
         if result.warning:
             self.notices.warn(result.warning)
@@ -191,7 +228,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
                 self.notices.clear()
             show_hint(self)
         self._notice_is_on_list = bool(result.warning)
-        self._update_pane()
+        self.show_details()
 
     def _select_initial_rows(self) -> None:
         """Filter by the namespace of ``-n``. Without one, the demo starts on the pod of its first fault."""
@@ -200,8 +237,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         options = self.session.options
         if options.namespace:
             self.filter_changed(f"-n {options.namespace}")
-        elif options.demo:
-            self.table.move_to([row.key for row in self.table.shown()].index(FIRST_POD))
+        elif options.demo and not self.table.by:
+            self.table.select(FIRST_POD)
 
     def on_inventory_changed(self, message: InventoryChanged) -> None:
         message.stop()
@@ -218,7 +255,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if self._completion_timer is None:
             self._completion_timer = self.set_timer(COMPLETION_DELAY, update_completions)
         self.update_title()
-        self._update_pane()
+        self.show_details()
 
     def _update_completions(self) -> None:
         table = self.table
@@ -226,19 +263,30 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.ko.completion_names["endpoint"] = [row.key for row in rows]
         self.ko.completion_names["node"] = [row.name for row in rows if row.kind == "node"]
 
-    def _show_states(self, states: dict[str, Finding]) -> None:
+    def _show_states(self, states: dict[str, PodCells]) -> None:
         if states == self.states:
             return
         changed = {key for key in states.keys() | self.states if states.get(key) != self.states.get(key)}
         self.states.clear()
         self.states.update(states)
-        if len(self.table.rows) > SAMPLE_ROWS:
-            longest = max(states, key=lambda key: len(states[key].title), default="")
-            self.table.wide_rows = [row for row in self.table.rows if row.key == longest]
         self.table.read_again(lambda row: row.key in changed)
-        footer = "  ".join(filter(None, (_problem_count(states), unchecked_legend(states.values()))))
-        self.query_one(ListPanel).set_titles(HEADING, footer)
-        self._update_pane()
+        self._summarize()
+        self.show_details()
+
+    def _summarize(self) -> None:
+        """Put the number of problems, what they have in common, and the legend into the border."""
+        from ko_tui.backend.commands.pods.groups import common_group  # not before the first paint
+        from ko_tui.render.pod_cells import legend
+
+        table = self.table
+        keys = {key for key, state in self.states.items() if state.has_problem}
+        title = tr(HEADINGS[table.by])
+        if keys:
+            rows = [table.rows[index] for index in table.order]
+            common = common_group([row for row in rows if row.key in keys], rows)
+            title += f" · {_problem_count(len(keys), common)}"
+        distinct = {id(state): state for state in self.states.values()}
+        self.query_one(ListPanel).set_titles(title, legend(distinct.values()))
 
     def on_screen_resume(self) -> None:
         self.state_reader.use_shared_traces()
@@ -259,60 +307,162 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def filter_changed(self, text: str) -> None:
         self._filter.apply(text)
+        if text and self.table.by:
+            self.table.select_first_row()
 
     def apply_args(self, args: str) -> None:
         text = args.removeprefix("/")
         pod_filter = parse_pod_filter(text)
+        self._views.clear()
         self.filter_changed(str(replace(pod_filter, by="")) if pod_filter.by else text)
         self.table.focus()
-        if pod_filter.by in ("workload", "namespace"):
-            self.action_groups(pod_filter.by)
+        if pod_filter.by:
+            self._group_by(pod_filter.by if pod_filter.by in HEADINGS else "")
 
     def action_problems(self) -> None:
         """Sort by the state of the network, and clear a filter that hides every problem."""
-        serious = {key for key, state in self.states.items() if state.severity in ("critical", "warning")}
-        problems = serious or {key for key, state in self.states.items() if state.severity not in _PASSED}
+        serious = {key for key, row in self.states.items() if row.has_problem}
+        problems = serious or {key for key, row in self.states.items() if row.state.severity not in _PASSED}
         if problems and problems.isdisjoint(row.key for row in self.table.shown()):
             self.filter_changed("")
         self._columns.take_sort_by("NETWORK")
-        self.table.move_to(0)
+        self.table.select_first_row()
+        self.show_details()
 
-    def action_groups(self, by: str = "") -> None:
-        """Open the groups of all rows. With ``by``, which comes from a command, only the filtered rows count."""
+    def action_groups(self) -> None:
+        self._group_by(_NEXT_GROUPING.get(self.table.by, ""))
 
-        def current_states() -> Iterator[tuple[Endpoint, Finding]]:
-            table = self.table
-            indexes = table.matching if by else table.order
-            rows = (table.rows[index] for index in indexes)
-            return ((row, self.states[row.key]) for row in rows if row.key in self.states)
+    def _group_by(self, by: str) -> None:
+        self.table.group_by(by)
+        self._read_subnets()
+        self._summarize()
+        self.show_details()
 
-        self.app.push_screen(make_screen("pod groups", current_states, by_workload=by != "namespace"))
+    def _read_subnets(self) -> None:
+        def read(session: Cluster, _cancel: Cancel) -> dict[str, SubnetFacts]:
+            from ko_tui.screens.pods.queries import subnet_facts  # loads the backend
+
+            return subnet_facts(session)
+
+        def show(subnets: dict[str, SubnetFacts]) -> None:
+            self.table.subnets = subnets
+            self.table.lines_changed()
+            self.show_details()
+
+        def fail(error: KoError) -> None:
+            show({})
+            self.notices.warn(error.what)
+
+        if self.is_current and self.inventory is not None and self.table.by == "subnet":
+            self.run_task("subnets", read, show, on_error=fail)
+
+    def action_unfold(self) -> None:
+        if self.table.by:
+            self.table.toggle_all()
+            self.show_details()
+        else:
+            self.notices.explain_key(tr("Press B to group the pods first."))
 
     def show_details(self) -> None:
-        """Update the pane, and show a problem in full at the foot, because its column may be too narrow."""
-        row = self.table.current
-        state = self._update_pane()
-        if row is not None and state is not None and state.severity not in _PASSED:
-            self._notice_is_on_row = True
-            self.notices.show_line([(f"{row.short_key}: ", "name"), state_piece(state)])
-        elif self._notice_is_on_row:
-            self._notice_is_on_row = False
-            self.notices.clear()
-            show_hint(self)
-
-    def _update_pane(self) -> Finding | None:
-        """Show the current row in the pane, and return the state of its network."""
-        row = self.table.current
+        """Show the sentence of the selected cell, and the current row in the pane."""
+        table = self.table
+        row = table.current
         state = self.states.get(row.key) if row is not None else None
-        self.state_reader.prefer([near.key for near in self.table.rows_near_cursor()])
-        self.query_one(EndpointDetails).show_endpoint(row, state)
-        return state
+        sentence = row_sentence(row, state, table.cell) if row is not None else ()
+        group = table.current_group
+        self.query_one(SentenceBar).set_line(group_sentence(group, table.cell) if group else sentence)
+        self.state_reader.prefer([near.key for near in table.rows_near_cursor()])
+        self.query_one(EndpointDetails).show_endpoint(row, state.state if state else None)
+        if (hints := self.hints()) != self._hints:
+            self._hints = hints
+            self.query_one(KeyBar).lay_out()
+
+    def selected_row(self) -> Endpoint | None:
+        if self.table.current_group is None:
+            return super().selected_row()
+        self.notices.explain_key(tr("Select a pod first. Enter unfolds this group."))
+        return None
+
+    def activate_line(self) -> None:
+        if group := self.table.current_group:
+            self.table.toggle_group(group)
+            self.show_details()
+        elif (row := self.selected_row()) is not None:
+            self.open_row(row)
+
+    def open_row(self, row: Endpoint) -> None:
+        name = self.table.cell
+        cells = self.states[row.key].cells if row.key in self.states else {}
+        if name == "port" or (name and not cells):
+            self.action_why()
+        elif name:
+            self._open_cell(row, name, cells[name])
+        elif row.kind == "node" and self.filter_text() != rows_of("Node", row.name):
+            self._open_rows(rows_of("Node", row.name))
+        elif self.pane.display:
+            self.pane.focus()
+        else:
+            self.action_details()
+
+    def _open_cell(self, row: Endpoint, name: str, cell: Cell) -> None:
+        from ko_tui.screens.frame.jumps import open_trace  # loads the backend
+
+        if name == "policy" and cell.policies:
+            open_policy(self, cell.policies[0])
+        elif request := cell.request(row):
+            open_trace(self, request)
+        elif cell.outcome is None:
+            self.notices.explain_key(cell.text)
+        else:
+            self.action_why()
+
+    def on_link_pane_opened(self, event: LinkPane.Opened) -> None:
+        if text := rows_of(event.link.kind, event.link.path):
+            self._open_rows(text)
+        else:
+            open_policy(self, _reference(event.link.kind, event.link.path))
+
+    def _open_rows(self, text: str) -> None:
+        """List the rows of a filter, until Esc. Those of a subnet or VPC are below its addresses."""
+        entry = self.table.entry
+        self._views.append(
+            _View(self.filter_text(), self.table.by, entry.key if entry else "", self.pane.display)
+        )
+        self.close_pane()
+        self.filter_changed(text)
+        pod_filter = parse_pod_filter(text)
+        self._group_by("subnet" if pod_filter.subnet or pod_filter.vpc else "")
+
+    def _restore(self, view: _View) -> None:
+        self.filter_changed(view.filter)
+        self._group_by(view.by)
+        self.table.select(view.selected)
+        if view.has_pane:
+            self.action_other_pane()
+
+    def action_why(self) -> None:
+        """Run ``:why`` for the selected endpoint, node or subnet."""
+        group = self.table.current_group
+        if group and group.kind in ("Node", "Subnet"):
+            self.run_line(f"why {group.kind.lower()} {group.key[-1]}")
+        elif (endpoint := self.selected_row()) is not None:
+            self.run_line(f"why {endpoint.key}")
 
     async def action_back(self) -> None:
         if self.pane.display:
             self.close_pane()
-        else:
+        elif not self._views:
             await super().action_back()
+        elif not self.stop_long_tasks():
+            self._restore(self._views.pop())
+
+    def current_object(self) -> ObjectLookup:
+        group = self.table.current_group
+        return _reference(group.kind, group.key[-1]) if group and group.kind else super().current_object()
+
+    def current_node(self) -> str:
+        group = self.table.current_group
+        return group.key[0] if group and group.kind == "Node" else super().current_node()
 
     def object_of(self, row: Endpoint) -> ObjectLookup:
         return object_of_endpoint(row)
@@ -324,24 +474,20 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         return shell_commands(self.table.current) if self.session is not None and self.session.live else []
 
     def copy_text(self) -> str:
+        if group := self.table.current_group:
+            return group.key[-1]
         return self.table.current.key if self.table.current is not None else ""
 
 
-def _api_server_order(endpoint: Endpoint) -> tuple[int, str]:
-    return _KIND_ORDER.get(endpoint.kind, 0), f"{endpoint.namespace}/{endpoint.name}"
+def _reference(kind: str, path: str) -> ObjectRef:
+    from ko_tui.ovn.object_ref import ObjectRef  # not before the first paint
+
+    namespace, _, name = path.rpartition("/")
+    return ObjectRef(kind, name, namespace=namespace)
 
 
-def _object_id(endpoint: Endpoint) -> str:
-    from ko_tui.backend.access.cluster.inventory import (
-        object_id,
-    )  # the first paint must not wait for the backend
-
-    return object_id(endpoint)
-
-
-def _problem_count(states: Mapping[str, Finding]) -> str:
-    """Return the number of endpoints with a problem, and the key that lists them first; "" for none."""
-    count = sum(state.severity in ("critical", "warning") for state in states.values())
-    if not count:
-        return ""
+def _problem_count(count: int, common: tuple[str, str] | None) -> str:
+    """Return a number of problems with the group that has them all, or else with the key that lists them first."""
+    if common:
+        return tr(_COMMON[common[0]], count=count, name=common[1])
     return plural(count, "{count:,} problem: ! lists it first", "{count:,} problems: ! lists them first")

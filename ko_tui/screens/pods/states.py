@@ -22,8 +22,8 @@ from ko_tui.widgets.bars import age_text
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.pod_states.cells import PodCells
     from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
-    from ko_tui.backend.model.finding import Finding
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
 INTERVALS = {"ports": 0.5, "findings": 10.0, "connections": 1.0}
@@ -36,12 +36,12 @@ OUTDATED_SECONDS = 5.0  # a small cluster is traced again sooner, so its rows do
 class StateReader:
     """Reads the states while ``screen`` is in front, and passes them to ``show`` by endpoint key."""
 
-    def __init__(self, screen: BaseScreen, show: Callable[[dict[str, Finding]], None]) -> None:
+    def __init__(self, screen: BaseScreen, show: Callable[[dict[str, PodCells]], None]) -> None:
         self._screen = screen
         self._show_states = show
         self.survey: PodSurvey | None = None
         self.parts_read: set[str] = set()
-        self._states: dict[str, Finding] = {}
+        self._states: dict[str, PodCells] = {}
         self._visible: Sequence[str] = ()
         self._waiting: dict[str, Timer] = {}  # the parts that a timer will read
         self._reloaded_at = -inf
@@ -99,7 +99,7 @@ class StateReader:
             "connections": survey.read_connections,
         }
         with short_switch_interval(), session.requiring_login():
-            stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.states()))
+            stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.cells()))
 
     def _read_later(self, part: str, seconds: float) -> None:
         self._waiting[part] = self._screen.set_timer(seconds, partial(self.read, part))
@@ -132,7 +132,7 @@ class StateReader:
         if self._screen.session is not None and self._screen.session.live:
             self._read_later(part, INTERVALS[part])
 
-    def _update(self, states: dict[str, Finding]) -> None:
+    def _update(self, states: dict[str, PodCells]) -> None:
         self._states = states
         self._show()
 
@@ -152,7 +152,7 @@ class StateReader:
         return now() - self.survey.read_at.get("connections", inf) > OUTDATED_SECONDS
 
     def _show(self) -> None:
-        from ko_tui.backend.commands.pod_states.port_states import with_age  # as above
+        from ko_tui.backend.commands.pod_states.cells import with_age  # as above
 
         self._show_states(with_age(self._states, self._age) if self._age else self._states)
 

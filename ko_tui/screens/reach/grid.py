@@ -35,7 +35,7 @@ from ko_tui.screens.frame.prompt.command_words import GivenWords, read_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import BORDER_LINES, filter_command
 from ko_tui.screens.frame.tasks import short_switch_interval
-from ko_tui.screens.reach.sources import ReachScreen, request_from
+from ko_tui.screens.pods.sources import ReachScreen, request_from
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.cell_grid import CellGrid
 from ko_tui.widgets.commands import Command

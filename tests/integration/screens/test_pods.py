@@ -29,7 +29,7 @@ from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import OPTIONS, Recorded, kube
 from tests.support.saved import open_model
 
-ROOM_FOR_KIND = (160, 30)  # long problems in NETWORK take its place on a narrower screen
+ROOM_FOR_KIND = (200, 30)
 
 
 def screen_of(driven: Driven) -> PodsScreen:
@@ -115,7 +115,7 @@ async def test_a_narrow_list_has_whole_states_and_counts_items(
         lines = driven.text().splitlines()
         assert count in lines[1]
         ended = next(line for line in lines if " completed " in line)
-        assert "10.16.0.50" in ended and "Succeeded" in ended
+        assert "worker" in ended and "Succeeded" in ended
         for key in ("prod/db-0", "svc/default/web", "node//kube-ovn-worker2"):
             screen_of(driven).filter_changed(key)
             assert [end.key for end in screen_of(driven).table.shown()] == [key]
@@ -203,7 +203,7 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
         screen = screen_of(driven)
         screen.table.move_to([end.key for end in screen.table.shown()].index("default/client"))
         await driven.press("W")
-        await driven.sees(":reach default/client tcp")  # no policy allows a port, and it serves none
+        await driven.sees("PORTS", "FROM")  # no policy allows a port, and it serves none
         await driven.press("escape")
         screen.table.move_to([end.key for end in screen.table.shown()].index("vpc2/tenant-b"))
         await driven.press("w")
@@ -275,8 +275,8 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
     async with running((80, 24), open_session=open_demo, timing=ALL_POD_STATES) as driven:
         await all_states(driven)
         await driven.press("exclamation_mark", "j")
-        await driven.sees("vpc2/tenant-b: ✖ no interface on the node")
-        assert "✖ no interface on the node" in driven.text().splitlines()[5]
+        await driven.sees("10.16.0.11  ✖ no interface on the node")
+        assert driven.text().splitlines()[5].split()[1:4] == ["✖", "vpc2", "tenant-b"]
         await driven.press("enter")
         await driven.until(
             lambda: "✖ no interface on the node" in driven.text().splitlines()[13],
@@ -285,33 +285,7 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
         await driven.press("escape", "G")
         await driven.sees("Fault 1 of 4")
         await driven.press("slash", *"/underlay", "enter", "1", "2", "exclamation_mark")
-        await driven.sees("default/web-0: ✖ cannot reach DNS")
-
-
-@pytest.mark.slow
-@drives("pods.groups", "groups.by", "groups.filter")
-async def test_workloads_and_namespaces_have_the_worst_state_of_their_pods(running: Running) -> None:
-    async with running((80, 24), open_session=open_model, timing=ALL_POD_STATES) as driven:
-        await all_states(driven)
-        await driven.press("B")
-        await driven.until(
-            lambda: driven.text().splitlines()[5].startswith("│ vpc2        tenant-b"), "the worst"
-        )
-        await driven.press("B")
-        await driven.until(
-            lambda: "✖ no interface on the node" in driven.text().splitlines()[6],
-            "of a namespace",
-        )
-        await driven.press("B")
-        await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
-        await driven.press("B", "B")
-        await driven.press("slash")
-        await driven.type("kube")
-        await driven.press("enter", "enter")
-        await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
-        await driven.until(
-            lambda: {end.namespace for end in screen_of(driven).table.shown()} == {"kube-system"}
-        )
+        await driven.sees("10.16.0.12  ✖ cannot reach DNS")
 
 
 async def test_sorting_in_the_window(running: Running) -> None:
@@ -449,7 +423,7 @@ async def test_a_table_of_changes_is_the_table_of_the_result(running: Running, c
         table.show(())
         for step in range(400):
             if step % 40 == 13:
-                table.sort_by(dice.choice((-1, 2, 5)))
+                table.sort_by(dice.choice((-1, 2, 4)))
             if step % 50 == 17:
                 table.set_filter(dice.choice(("", "pod-1", "!pod-2", "^pod .*Running")))
             name = f"pod-{dice.randrange(60)}"
@@ -553,14 +527,3 @@ async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: 
         await driven.until(lambda: screen.inventory is not inventory)
         await driven.settled()
         assert "refreshed" not in driven.text() and "Capture:" not in driven.text()
-
-
-@pytest.mark.slow
-async def test_a_problem_far_down_the_list_is_not_cut(
-    running: Running, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for module in ("widgets.line_table", "screens.pods.screen"):
-        monkeypatch.setattr(f"ko_tui.{module}.SAMPLE_ROWS", 1)
-    async with running(size=(200, 50), open_session=open_demo, timing=ALL_POD_STATES) as driven:
-        await all_states(driven)
-        assert re.search(r"prod/np1 blocks \d+ of \d+ sources", driven.text())

@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.commands.reach import query as reach_query
 from ko_tui.screens.frame.tasks import TaskResult
-from ko_tui.screens.reach.sources import ReachScreen
+from ko_tui.screens.pods.sources import ReachScreen
 from ko_tui.screens.trace.result import TraceScreen
 from tests.integration.screens.conftest import Running
 from tests.integration.screens.driving import drives

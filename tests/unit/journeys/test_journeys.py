@@ -37,7 +37,7 @@ JOURNEYS = {
     "status": Journey(("1", "down"), "StatusScreen"),
     "status-tables": Journey(("1", "up", "enter"), "StatusTablesScreen"),
     "pods": Journey(("2", "down"), "PodsScreen"),
-    "pod-groups": Journey(("B",), "PodGroupsScreen"),
+    "pod-groups": Journey(("B",), "PodsScreen"),
     "trace": Journey(("3",), "BuilderScreen"),
     "trace-result": Journey((":trace default/client svc/kube-system/kube-dns udp 53",), "TraceScreen"),
     "trace-dropped": Journey((DROPPED,), "TraceScreen"),

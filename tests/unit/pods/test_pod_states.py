@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.pod_states.cells import with_age
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey, read_states
 from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
     EndpointTraces,
     port_states,
-    with_age,
 )
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
@@ -61,7 +61,7 @@ def test_an_unread_state_names_its_source_and_reason(model: Cluster) -> None:
 def test_no_tick_until_the_connections_are_judged(model: Cluster) -> None:
     assert state_of_client(model, EndpointChecks(CheckResult(), is_preliminary=True)) is None
     state = state_of_client(model, EndpointChecks(CheckResult()))
-    assert state_piece(state, brief=False) == ("… checking connections", "dim")
+    assert state_piece(state) == ("… checking connections", "dim")
 
 
 def test_status_and_pods_share_their_results_and_their_count() -> None:
@@ -80,9 +80,13 @@ def test_status_and_pods_share_their_results_and_their_count() -> None:
 
 
 def test_an_old_state_has_its_age_in_place_of_the_tick(model: Cluster) -> None:
-    states = with_age(read_states(model, only={"default/client", "vpc2/tenant-b"}), "3 min ago")
-    assert state_piece(states["default/client"]) == ("· OK 3 min ago", "dim")
-    assert states["vpc2/tenant-b"].key == "port.unbound"
+    survey = PodSurvey({"default/client", "vpc2/tenant-b"})
+    survey.read_all(model)
+    rows = with_age(survey.cells(), "3 min ago")
+    assert state_piece(rows["default/client"].state) == ("· OK 3 min ago", "dim")
+    assert {cell.outcome for cell in rows["default/client"].cells.values()} == {"not_checked", None}
+    assert rows["vpc2/tenant-b"].state.key == "port.unbound"
+    assert rows["vpc2/tenant-b"].cells["port"].outcome == "fails"
 
 
 def test_a_node_that_a_snapshot_lacks_is_not_recorded(model: Cluster) -> None:

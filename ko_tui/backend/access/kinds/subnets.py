@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import (
@@ -15,7 +17,7 @@ from ko_tui.backend.access.kinds.base import (
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import SUBNETS, JsonObject, kube_ovn
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.addresses import split_list
+from ko_tui.ovn.addresses import parse_networks, split_list
 
 Count = int | float | str | None
 """A number of addresses. Kube-OVN writes it as a number or as a string, depending on its release."""
@@ -161,6 +163,12 @@ class Subnet(AddressOwner, frozen=True):
     def available_ips(self, family: int) -> float | None:
         """Return the number of free addresses of a family (4 or 6), or None if it is not reported."""
         return parse_count(self.status.v4_available_ips if family == 4 else self.status.v6_available_ips)
+
+    @property
+    def free_ips(self) -> int | None:
+        """The number of free addresses in the IP family that has fewer; None if it is not reported."""
+        free = (self.available_ips(network.version) for network in parse_networks(self.spec.cidr_block))
+        return min((int(min(count, sys.maxsize)) for count in free if count is not None), default=None)
 
     def used_ips(self, family: int) -> float | None:
         """Return the number of used addresses of a family (4 or 6), or None if it is not reported."""

@@ -130,14 +130,19 @@ def _saved_device(cluster: Cluster, node: str) -> BrokenDevice | None:
 
 
 def has_dropped(flow: OpenFlow, version: OvnVersion = DEFAULT) -> bool:
-    """Return whether a flow has dropped packets, or has marked them for a later table to drop.
+    """Return whether packets have matched a flow that drops them."""
+    return bool(flow.packets) and can_drop(flow, version)
+
+
+def can_drop(flow: OpenFlow, version: OvnVersion = DEFAULT) -> bool:
+    """Return whether a flow drops its packets, or marks them for a later table to drop.
 
     In a lookup table, "drop" only ends the lookup, as in the flows that count how often a MAC binding is used. That
     includes table 254, which belongs to Open vSwitch.
     """
     first_lookup = table_numbers(version)["mac_binding"]
     is_lookup = (flow.table or 0) >= first_lookup and flow.actions != PORT_SECURITY_ACTIONS
-    return bool(flow.packets) and not is_lookup and _DROP_ACTIONS.match(flow.actions) is not None
+    return not is_lookup and _DROP_ACTIONS.match(flow.actions) is not None
 
 
 def choose_selection(previous: NodeCounters | None) -> str:

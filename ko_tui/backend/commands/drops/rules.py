@@ -133,7 +133,7 @@ class RuleResolver:
         The match-all flow of such a stage is different: it drops the packets that no flow has marked.
         """
         row = self._rows.logical_flows.get(flow.cookie)
-        return row is not None and row["match"] != "1" and ENFORCING_STAGE.search(stage_name(row)) is not None
+        return row is not None and only_enforces(stage_name(row), str(row["match"]))
 
     def is_per_port(self, flow: OpenFlow) -> bool:
         """Return whether a flow is the default drop of all security groups, whose port matters more than its rule."""
@@ -266,3 +266,8 @@ def _datapath_owner(datapath: DatapathInfo | None) -> ObjectRef | None:
     if datapath is None:
         return None
     return ObjectRef("Vpc" if datapath.kind == "router" else "Subnet", datapath.name)
+
+
+def only_enforces(stage: str, match: str) -> bool:
+    """Return whether a logical flow that drops does so only for what an earlier one has marked."""
+    return match != "1" and ENFORCING_STAGE.search(stage) is not None

@@ -6,7 +6,6 @@ Sources: Kube-OVN's API reference (kubeovn.io/v1). The active gateway node is th
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator, Mapping, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -37,7 +36,6 @@ from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.subnets.vpcs import MAX_OVERLAPS_NAMED, overlapping_vpcs
 from ko_tui.i18n import abbreviate, plural, tr
-from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 
@@ -123,8 +121,7 @@ def _subnet_entry(model: Model, subnet: Subnet) -> MapEntry:
     )
     endpoints = _endpoints_by_subnet(model).get(subnet.name, [])
     entry.ports = len(endpoints)
-    free = (subnet.available_ips(network.version) for network in parse_networks(subnet.spec.cidr_block))
-    entry.free_ips = min((int(min(count, sys.maxsize)) for count in free if count is not None), default=None)
+    entry.free_ips = subnet.free_ips
     if endpoints:
         entry.sender = min(
             endpoints, key=lambda endpoint: endpoint.kind == "node"

@@ -89,7 +89,7 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
     except KoError as error:
         step = _unreadable_step(pod, error)
         return Report(failure_headline(nic, step), [*done.values(), step])
-    return Report(tr("{pod} is set up in OVN. All steps are done:", pod=nic.key), list(done.values()))
+    return Report(tr("The network of {pod} is OK.", pod=nic.key), list(done.values()))
 
 
 def _rated_for_pod(cause: Finding) -> Finding:

@@ -15,8 +15,9 @@ from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.commands.pod_states.cells import PodCells, pod_cells
 from ko_tui.backend.commands.pod_states.missing_steps import missing_steps
-from ko_tui.backend.commands.pod_states.policy_check import CheckedPorts, PolicyCheck
+from ko_tui.backend.commands.pod_states.policy_check import CheckedPorts, PolicyCheck, policies_by_port
 from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
     EndpointTraces,
@@ -85,6 +86,13 @@ class PodSurvey:
     def states(self) -> NetworkStates:
         """Return the states as far as they are known."""
         return port_states(filter(self._is_needed, self._endpoints), self.checks, self.traces) | self._steps
+
+    def cells(self) -> dict[str, PodCells]:
+        """Return the states with their cells."""
+        checks = self.checks  # another stage may replace them meanwhile
+        traces = self.traces
+        endpoints = list(filter(self._is_needed, self._endpoints))
+        return pod_cells(endpoints, port_states(endpoints, checks, traces) | self._steps, checks, traces)
 
     def read_all(self, cluster: Cluster, cancel: Cancel | None = None) -> NetworkStates:
         """Run each stage once, and return the states. Raises ClusterError if the pods cannot be listed."""
@@ -193,7 +201,12 @@ class PodSurvey:
             self._fail(not_checked=traced.connections.not_checked, crashes=traced.connections.crashes)
             return
         if self._traced is None or traced.connections is not self._traced.connections:
-            self.traces = EndpointTraces(traced.connections, self.traces.policies, bool(doubts(cluster)))
+            self.traces = EndpointTraces(
+                traced.connections,
+                self.traces.policies,
+                bool(doubts(cluster)),
+                selecting=self.traces.selecting,
+            )
             on_change()
             with collecting_crashes() as crashes:
                 run_check(self._check_policies, cluster, traced, cancel, on_change)
@@ -209,6 +222,7 @@ class PodSurvey:
     ) -> None:
         """Trace the connections to each endpoint whose own were traced, the visible ones first."""
         check = PolicyCheck(cluster, traced.tracer or new_tracer(cluster, self.health, cancel))
+        self.traces = replace(self.traces, selecting=policies_by_port(cluster))
         uids = {endpoint.uid for endpoint in traced.endpoints}
         left = {nic.key: nic for nic in check.endpoints if nic.uid in uids and self._is_needed(nic)}
         policies = {nic: note for nic, note in self.traces.policies.items() if nic[1] in uids}

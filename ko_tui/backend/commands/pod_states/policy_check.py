@@ -9,8 +9,12 @@ from typing import TYPE_CHECKING, NamedTuple
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import allowed_ports, first_port
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.paths.reach.reachability import Reachability
 from ko_tui.backend.paths.reach.tracer import TargetPort
@@ -18,7 +22,9 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.priorities import acl_use
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Stage
+from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.row_names import port_group_of
 
 if TYPE_CHECKING:
     from ko_tui.ovn.sets.endings import Ending
@@ -46,6 +52,7 @@ class PolicyCheck:
         self._is_whole = tracer.is_whole
         self.endpoints = list(filter(has_own_port, tracer.endpoints.values()))
         self._tracer = tracer
+        self._policies: dict[str, ObjectRef] = {}  # by the names that ``blocked`` has returned
         tracer.expected = [TargetPort(endpoint, *self._port_of(endpoint)) for endpoint in self.endpoints]
 
     @background_work()
@@ -64,9 +71,17 @@ class PolicyCheck:
             "total": self._count() - 1,
         }
         title = tr("{name} blocks {blocked} of {total} sources", **facts)
-        evidence = tr("This count includes nodes. ko-tui reach may list some of them as unknown.")
+        evidence = tr("This count includes nodes. ko-tui reach may list some of them as not checked.")
         advice = tr("See which sources, and by which rule: ko-tui reach {pod} {port}", **facts)
-        return Finding(Severity.INFO, "connection.blocked", title, evidence, next_step=advice, facts=facts)
+        return Finding(
+            Severity.INFO,
+            "connection.blocked",
+            title,
+            evidence,
+            next_step=advice,
+            facts=facts,
+            cause=self._policies[policy],
+        )
 
     @property
     def checked(self) -> CheckedPorts:
@@ -96,6 +111,9 @@ class PolicyCheck:
         for sources, example in results.parts():
             policy = example.reach.cause if example.reach.key in ("acl", "nic_sends") else None
             if policy and not _is_of_source(policy, endpoint, example.is_egress):
+                self._policies[_name_of(policy)] = ObjectRef(
+                    policy.kind, policy.name, policy.uuid, policy.namespace
+                )
                 blocked[_name_of(policy)] += sources.bit_count()
         return blocked
 
@@ -107,6 +125,28 @@ class PolicyCheck:
         if self._is_whole:
             return len(self.endpoints)
         return sum(map(has_own_port, self._cluster.inventory().endpoints))
+
+
+@background_work()
+def policies_by_port(cluster: Cluster) -> dict[str, list[ObjectRef]] | None:
+    """Return the policies whose port group has each logical port; None if they are unread. Raises ClusterError."""
+    model = current_model(cluster)
+    try:
+        items = [
+            ObjectRef(kind, item.name, namespace=item.namespace)
+            for kind in POLICY_KINDS
+            for item in model.objects(KINDS[kind])
+        ]
+    except UnreadError:
+        return None
+    by_group = {port_group_of(item.kind, item.namespace, item.name): item for item in items}
+    by_port: dict[str, list[ObjectRef]] = {}
+    for row in cluster.rows("sb", "Port_Group", ("name", "ports")).value:
+        # The name begins with the key of the datapath.
+        if policy := by_group.get(str(row["name"]).partition("_")[2]):
+            for port in many(row["ports"]):
+                by_port.setdefault(port, []).append(policy)
+    return by_port
 
 
 def _may_count(ending: Ending) -> bool:

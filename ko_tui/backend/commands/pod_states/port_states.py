@@ -32,11 +32,10 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.i18n import english, tr
+from ko_tui.ovn.object_ref import ObjectRef
 
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""
-
-_WITHOUT_FINDING = frozenset({RowState.WELL.key, RowState.NODE_UNQUERIED.key, RowState.INSIDE_SKIPPED.key})
 
 
 class EndpointChecks(Struct, frozen=True, dict=True):
@@ -120,6 +119,12 @@ class EndpointTraces(Struct, frozen=True, dict=True):
     policies: Mapping[tuple[str, str], Finding | None] = {}
     is_stale: bool = False
     is_stopped: bool = False
+    selecting: Mapping[str, Sequence[ObjectRef]] | None = None  # the policies of each port; None if not read
+
+    def is_done(self, endpoint: Endpoint) -> bool:
+        """Return whether the connections from and to an endpoint were traced."""
+        has_policies = (endpoint.lsp, endpoint.uid) in self.policies or not has_own_port(endpoint)
+        return self.connections is not None and has_policies
 
     def findings(self, endpoint: Endpoint) -> Sequence[Finding]:
         """Return the connections of an endpoint that fail, and the policy that blocks those to it."""
@@ -134,8 +139,7 @@ class EndpointTraces(Struct, frozen=True, dict=True):
 
     def incomplete_state(self, endpoint: Endpoint) -> Finding | None:
         """Return the state of an endpoint whose traces are missing or undecided."""
-        is_done = (endpoint.lsp, endpoint.uid) in self.policies or not has_own_port(endpoint)
-        if self.connections is None or not is_done:
+        if not self.is_done(endpoint):
             return (RowState.UNTRACED if self.is_stopped else RowState.CHECKING).finding()
         return self._unverified.get(endpoint.key)
 
@@ -208,10 +212,14 @@ def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding], *, is_past: bo
 def _state_without_problem(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> Finding:
     if unknown := checks.failure or traces.failure or checks.unread_nodes.get(endpoint.node):
         return unknown
+    incomplete = None if checks.is_past else traces.incomplete_state(endpoint)
+    return incomplete or port_coverage(endpoint, checks)
+
+
+def port_coverage(endpoint: Endpoint, checks: EndpointChecks) -> Finding:
+    """Return how far a port was checked, if no read has failed."""
     if checks.is_past:
         return RowState.UNRECORDED.finding()
-    if incomplete := traces.incomplete_state(endpoint):
-        return incomplete
     if endpoint.node in checks.unqueried_nodes:
         return RowState.NODE_UNQUERIED.finding()
     is_skipped = (
@@ -231,9 +239,3 @@ def _worst(findings: Sequence[Finding]) -> Finding:
 def is_policy_note(state: Finding) -> bool:
     """Return whether a state only shows what a policy is meant to block."""
     return state.severity is Severity.INFO and state.key.startswith("connection.")
-
-
-def with_age(states: Mapping[str, Finding], age: str) -> NetworkStates:
-    """Return the states with their ``age`` in place of "no known problem", which may no longer be true."""
-    old = RowState.OLD.with_details(age=age)
-    return {key: old if state.key in _WITHOUT_FINDING else state for key, state in states.items()}

@@ -11,16 +11,25 @@ from ko_tui.i18n import N_, current_language, tr
 if TYPE_CHECKING:
     from ko_tui.backend.model.finding import Finding
 
+CELL_TITLES = {
+    "port": N_("PORT"),
+    "gateway": N_("GATEWAY"),
+    "dns": "DNS",
+    "api": "API",
+    "policy": N_("POLICY"),
+}
+"""The column of each result that an endpoint has."""
+
 
 class RowState(Enum):
     """Each has a key, a severity and a title."""
 
-    WELL = "network.well", "ok", N_("OVN allows its traffic; no known problem")
-    NODE_UNQUERIED = "network.node_unqueried", "skipped", N_("no known problem; node not queried")
-    INSIDE_SKIPPED = "network.inside_skipped", "skipped", N_("OK in OVN; inside not read")
+    WELL = "network.well", "ok", N_("OK")
+    NODE_UNQUERIED = "network.node_unqueried", "skipped", N_("port is bound; its node was not checked")
+    INSIDE_SKIPPED = "network.inside_skipped", "skipped", N_("port is up; not checked inside the pod")
     CHECKING = "network.checking", "ok", N_("checking connections")
-    UNTRACED = "network.untraced", "unknown", N_("port is up; connections not traced")
-    UNRECORDED = "network.unrecorded", "ok", N_("node not recorded; port is bound")
+    UNTRACED = "network.untraced", "unknown", N_("port is up; connections not checked")
+    UNRECORDED = "network.unrecorded", "ok", N_("port is bound; its node was not recorded")
     PORT_ABSENT = "network.port.absent", "info", N_("no port at that time")
     INSIDE_UNREAD = (
         "network.inside_unread",

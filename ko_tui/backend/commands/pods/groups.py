@@ -1,41 +1,46 @@
-"""Sum up the states of pods by workload or by namespace."""
+"""Group pods by workload, namespace, node or subnet."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from msgspec import Struct
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.finding import RANK, Finding, Severity
+
+GROUP_FIELDS = {
+    "workload": ("namespace", "workload"),
+    "namespace": ("namespace",),
+    "node": ("node",),
+    "subnet": ("vpc", "subnet"),
+}
+"""What the parts of :func:`group_key` are."""
 
 
-class PodGroup(Struct, frozen=True):
-    """The pods of a workload, or of a namespace if ``workload`` is "". ``problems`` counts those that have one."""
-
-    namespace: str
-    workload: str
-    pods: int
-    problems: int
-    worst: Finding
-
-
-def group_pods(states: Iterable[tuple[Endpoint, Finding]], *, by_workload: bool) -> list[PodGroup]:
-    """Return the groups of all endpoints except nodes, the worst first."""
-    members: dict[tuple[str, str], list[tuple[Endpoint, Finding]]] = {}
-    for endpoint, state in states:
-        if endpoint.namespace:
-            workload = (endpoint.workload or endpoint.name) if by_workload else ""
-            members.setdefault((endpoint.namespace, workload), []).append((endpoint, state))
-    groups = [_summarize(namespace, workload, pairs) for (namespace, workload), pairs in members.items()]
-    return sorted(groups, key=lambda group: (RANK[group.worst.severity], group.namespace, group.workload))
+def group_key(endpoint: Endpoint, by: str) -> tuple[str, ...]:
+    """Return the names of an endpoint's group. They are empty if it has none."""
+    if by == "node":
+        return (endpoint.node,)
+    if by == "subnet":
+        return ("", "") if endpoint.host_network or not endpoint.switch else (endpoint.vpc, endpoint.switch)
+    if by == "workload" and endpoint.namespace:
+        return endpoint.namespace, endpoint.workload or endpoint.name
+    return (endpoint.namespace,)
 
 
-def _summarize(namespace: str, workload: str, states: Sequence[tuple[Endpoint, Finding]]) -> PodGroup:
-    # Names are counted, so that a pod with several NICs counts once.
-    pods = {endpoint.name for endpoint, _ in states if endpoint.kind != "service"}
-    failed = {
-        endpoint.name for endpoint, state in states if state.severity in (Severity.CRITICAL, Severity.WARNING)
-    }
-    worst = min((state for _, state in states), key=lambda state: RANK[state.severity])
-    return PodGroup(namespace, workload, len(pods), len(failed), worst)
+def count_pods(endpoints: Iterable[Endpoint]) -> int:
+    """Return the number of pods. One with several NICs counts once."""
+    return len({(end.namespace, end.name) for end in endpoints if end.kind not in ("service", "node")})
+
+
+def common_group(endpoints: Sequence[Endpoint], among: Sequence[Endpoint]) -> tuple[str, str] | None:
+    """Return the kind and name of the smallest group that has all of several endpoints, unless it has all pods."""
+    if len(endpoints) < 2:
+        return None
+    candidates = []
+    for by in GROUP_FIELDS:
+        key = group_key(endpoints[0], by)
+        if key[-1] and all(group_key(end, by) == key for end in endpoints):
+            sizes = Counter(group_key(end, by) for end in among if end.lsp and end.kind != "node")
+            if any(other[-1] for other in sizes.keys() - {key}):
+                candidates.append((sizes[key], by, key[-1]))
+    return min(candidates)[1:] if candidates else None

@@ -13,9 +13,10 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.pod_states.cells import PodCells
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.row_state import RowState
-from ko_tui.backend.commands.pods.groups import PodGroup, group_pods
+from ko_tui.backend.commands.pods.groups import GROUP_FIELDS, count_pods, group_key
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.commands.status.connections import describe_unread_pods
 from ko_tui.backend.model.crashes import (
@@ -29,6 +30,7 @@ from ko_tui.backend.model.names.selection import (
     empty_namespace,
     pod_filter,
 )
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, english, tr
 from ko_tui.util.arguments import OUTPUT
@@ -44,8 +46,8 @@ class NetworkRow(Struct, frozen=True, kw_only=True):
 
     state: Finding
 
-    not_in_json: ClassVar = ("state",)
-    also_in_json: ClassVar = ("network", "check", "reason")
+    not_in_json: ClassVar[tuple[str, ...]] = ("state",)
+    also_in_json: ClassVar[tuple[str, ...]] = ("network", "check", "reason")
 
     @property
     def network(self) -> Severity:
@@ -75,15 +77,27 @@ class EndpointRow(NetworkRow, frozen=True):
     subnet: str
     vpc: str
     key: str
+    cells: PodCells
+
+    not_in_json: ClassVar = ("state", "cells")
+    also_in_json: ClassVar = (*NetworkRow.also_in_json, "outcomes")
+
+    @property
+    def outcomes(self) -> dict[str, Outcome | None]:
+        """Those of its port, gateway, dns, api and policy. None does not apply."""
+        return {name: cell.outcome for name, cell in self.cells.cells.items()}
 
 
 class PodGroupRow(NetworkRow, frozen=True):
-    """A :class:`PodGroup` with its worst state."""
+    """A group with its worst state. Only the names by which it was grouped are set."""
 
-    namespace: str
-    workload: str
     pods: int
     problems: int
+    namespace: str = ""
+    workload: str = ""
+    node: str = ""
+    vpc: str = ""
+    subnet: str = ""
 
 
 class PodsResult(Result, frozen=True):
@@ -95,15 +109,15 @@ class PodsResult(Result, frozen=True):
 
 class Pods(Query[PodsResult], frozen=True):
     """List pods, VMs, attachment NICs and nodes with the state of their network and the reason, problems first.
-    Exit status 0: no problem; 1: some have a problem; 3: the state of some is unknown."""
+    Exit status 0: no problem; 1: some have a problem; 3: some were not checked."""
 
     pods: Annotated[
         str,
         argument("a part of the name, ~regex, !text, or a workload such as sts/web", metavar="POD"),
     ] = ""
     by: Annotated[
-        Literal["pod", "workload", "namespace"],
-        option("print one line for each pod, workload or namespace", group=OUTPUT),
+        Literal["pod", "workload", "namespace", "node", "subnet"],
+        option("print one line for each pod, workload, namespace, node or subnet", group=OUTPUT),
     ] = "pod"
     problems: Annotated[bool, option("list only pods with a problem")] = False
     selector: Annotated[str, option("label selector, such as app=web", "-l")] = ""
@@ -124,10 +138,11 @@ class Pods(Query[PodsResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PodsResult:
         try:
             with frontend.interruptible(tr("stopping; results so far:")):
-                states = self._selected_states(cluster, cancel, frontend)
+                rows = self._selected_states(cluster, cancel, frontend)
         except EmptySelectionError as error:  # as in kubectl, this is not a failure
             frontend.note(error.what)
             return PodsResult(ok=True)
+        states = [(endpoint, row.state) for endpoint, row in rows]
         ok = all_ok(_is_ok(state) for _, state in states)
         findings = [
             state if isinstance(state, Crash) else replace(state, object=endpoint.key)
@@ -136,15 +151,12 @@ class Pods(Query[PodsResult], frozen=True):
         ]
         findings = without_repeated_crashes(findings)
         if self.by == "pod":
-            result = PodsResult(pods=[_endpoint_row(*pair) for pair in states], ok=ok, findings=findings)
-        else:
-            groups = group_pods(states, by_workload=self.by == "workload")
-            result = PodsResult(groups=[_group_row(group) for group in groups], ok=ok, findings=findings)
-        return result
+            return PodsResult(pods=[_endpoint_row(*pair) for pair in rows], ok=ok, findings=findings)
+        return PodsResult(groups=_group_rows(states, self.by), ok=ok, findings=findings)
 
     def _selected_states(
         self, cluster: Cluster, cancel: Cancel, frontend: Frontend
-    ) -> list[tuple[Endpoint, Finding]]:
+    ) -> list[tuple[Endpoint, PodCells]]:
         """Return the selected endpoints with their states, the worst first."""
         namespace = cluster.options.namespace
         endpoints = cluster.inventory(cancel=cancel).endpoints
@@ -157,16 +169,20 @@ class Pods(Query[PodsResult], frozen=True):
                 tr("No pods match {name!r}.", name=self.pods), tr("To list all pods: ko-tui pods")
             )
         survey = PodSurvey({endpoint.key for endpoint in selected})
-        states = survey.read_all(cluster, cancel)
+        survey.read_all(cluster, cancel)
+        states = survey.cells()
         if cancel.cancelled:
-            unread = [key for key, state in states.items() if state.key in _UNREAD]
-            states |= dict.fromkeys(unread, RowState.CANCELLED.finding())
+            states |= {
+                key: replace(row, state=RowState.CANCELLED.finding())
+                for key, row in states.items()
+                if row.state.key in _UNREAD
+            }
         if survey.health and (skipped := survey.health.pods_not_read):
             frontend.note(describe_unread_pods(skipped))
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:
-            pairs = [(endpoint, state) for endpoint, state in pairs if not _is_ok(state)]
-        return sorted(pairs, key=lambda pair: (RANK[pair[1].severity], english(pair[1].title)))
+            pairs = [(endpoint, row) for endpoint, row in pairs if not _is_ok(row.state)]
+        return sorted(pairs, key=lambda pair: (RANK[pair[1].state.severity], english(pair[1].state.title)))
 
 
 def _is_ok(state: Finding) -> bool | None:
@@ -175,7 +191,7 @@ def _is_ok(state: Finding) -> bool | None:
     return state.severity not in (Severity.CRITICAL, Severity.WARNING)
 
 
-def _endpoint_row(endpoint: Endpoint, state: Finding) -> EndpointRow:
+def _endpoint_row(endpoint: Endpoint, cells: PodCells) -> EndpointRow:
     return EndpointRow(
         endpoint.namespace,
         f"svc/{endpoint.name}" if endpoint.kind == "service" else endpoint.short_name,
@@ -186,9 +202,24 @@ def _endpoint_row(endpoint: Endpoint, state: Finding) -> EndpointRow:
         endpoint.switch,
         endpoint.vpc,
         endpoint.key,
-        state=state,
+        cells,
+        state=cells.state,
     )
 
 
-def _group_row(group: PodGroup) -> PodGroupRow:
-    return PodGroupRow(group.namespace, group.workload, group.pods, group.problems, state=group.worst)
+def _group_rows(states: Sequence[tuple[Endpoint, Finding]], by: str) -> list[PodGroupRow]:
+    """Return the groups of endpoints that are sorted by their states, the worst first."""
+    groups: dict[tuple[str, ...], list[tuple[Endpoint, Finding]]] = {}
+    for endpoint, state in states:
+        groups.setdefault(group_key(endpoint, by), []).append((endpoint, state))
+    rows = [
+        PodGroupRow(
+            count_pods(endpoint for endpoint, _ in members),
+            len({endpoint.pod_key for endpoint, state in members if _is_ok(state) is False}),
+            **dict(zip(GROUP_FIELDS[by], key, strict=False)),
+            state=members[0][1],
+        )
+        for key, members in sorted(groups.items())
+        if key[-1] or not _is_ok(members[0][1])
+    ]
+    return sorted(rows, key=lambda row: RANK[row.network])

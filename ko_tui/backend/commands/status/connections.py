@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, ClassVar, Literal
+from typing import Any, ClassVar, Literal, NamedTuple
 
 from msgspec import Struct
 
@@ -58,6 +58,14 @@ class FailedPodConnection(Struct, frozen=True):
         }
 
 
+class TargetPacket(NamedTuple):
+    """What a pod's trace to a target sends."""
+
+    destination: str
+    protocol: str
+    port: int
+
+
 class TargetCheck(Struct, frozen=True):
     """The traces from ``traced`` pods to one target. For ``unknown`` of them, the flows do not decide.
 
@@ -71,8 +79,10 @@ class TargetCheck(Struct, frozen=True):
     unknown_pods: Sequence[str] = ()
     why_unknown: str = ""  # for the first of them
     is_unread: bool = False  # a result is unknown for a reason inside the cluster
+    packets: Mapping[str, TargetPacket] = {}  # by the key of each pod that was traced
+    reasons: Mapping[str, str] = {}  # of ``unknown_pods``
 
-    not_in_json: ClassVar = ("failures", "unknown_pods", "why_unknown", "is_unread")
+    not_in_json: ClassVar = ("failures", "unknown_pods", "why_unknown", "is_unread", "packets", "reasons")
     also_in_json: ClassVar = ("reached", "failed", "partly", "blocked_by_policy")
 
     @property

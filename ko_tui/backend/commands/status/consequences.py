@@ -233,7 +233,7 @@ def unverified_states(connections: PodConnections) -> dict[str, Finding]:
         for pod in check.unknown_pods:
             if check.target != "api" or pod in names:
                 names.setdefault(pod, []).append(tr(TARGET_NAMES[check.target]))
-    title = N_("port is up; paths not verified: {names}")
+    title = N_("not checked: {names}")
     return {
         pod: Finding(Severity.INFO, UNVERIFIED, tr(title, names=join(", ", each)))
         for pod, each in names.items()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -22,6 +23,7 @@ from ko_tui.backend.commands.status.connections import (
     PodConnections,
     Target,
     TargetCheck,
+    TargetPacket,
 )
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
@@ -45,6 +47,8 @@ from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.packet import Protocol
+
+T = TypeVar("T")
 
 NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
@@ -234,7 +238,11 @@ class _Targets:
         }
         why = unknown[min(unknown)] if unknown else ""
         is_unread = any(result.key in (PATH_UNREAD, UNCONFIRMED, "not_traced") for result in results)
-        return TargetCheck(target, len(results), len(unknown), failures, sorted(unknown), why, is_unread)
+        packet = TargetPacket(request.destination, str(request.protocol), request.dst_port)
+        packets = {result.source.key: packet for result in results}
+        return TargetCheck(
+            target, len(results), len(unknown), failures, sorted(unknown), why, is_unread, packets, unknown
+        )
 
     def _verdict(self, target: Target, destination: Endpoint, result: Reach) -> bool | None:
         """Return whether OVN does its part for a connection; None if something that it does not show decides."""
@@ -326,7 +334,8 @@ def _shares_family(pod: Endpoint, destination: Endpoint) -> bool:
 
 
 def _unknown_dns(pods: Sequence[Endpoint], why: str) -> TargetCheck:
-    return TargetCheck("dns", len(pods), len(pods), unknown_pods=[pod.key for pod in pods], why_unknown=why)
+    reasons = {pod.key: why for pod in pods}
+    return TargetCheck("dns", len(pods), len(pods), unknown_pods=[*reasons], why_unknown=why, reasons=reasons)
 
 
 def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
@@ -353,5 +362,17 @@ def _combined(target: Target, checks: Iterable[TargetCheck]) -> TargetCheck:
     unknown_pods = [pod for check in parts for pod in check.unknown_pods]
     why = next((check.why_unknown for check in parts if check.unknown_pods), "")
     return TargetCheck(
-        target, traced, unknown, failures, unknown_pods, why, any(check.is_unread for check in parts)
+        target,
+        traced,
+        unknown,
+        failures,
+        unknown_pods,
+        why,
+        any(check.is_unread for check in parts),
+        _merged(check.packets for check in parts),
+        _merged(check.reasons for check in parts),
     )
+
+
+def _merged(parts: Iterable[Mapping[str, T]]) -> dict[str, T]:
+    return {pod: value for part in parts for pod, value in part.items()}

@@ -60,6 +60,7 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
@@ -83,7 +84,7 @@ class Why(Query[WhyResult], frozen=True):
     """Find out why a pod has no network, or why a connection fails. For a pod, this checks each step of its network
     setup, and its paths to the gateway, DNS and the API server. For a Service or NAME:PORT, it shows which pods cannot
     connect. For a source and a destination, it traces the connection. For an address, its owner is checked.
-    Exit status 0: no problem; 1: a problem; 3: unknown."""
+    Exit status 0: no problem; 1: a problem; 3: not checked."""
 
     pod: Annotated[
         str,
@@ -126,12 +127,7 @@ class Why(Query[WhyResult], frozen=True):
 def _explain_pod(cluster: Cluster, nic: Endpoint, cancel: Cancel, frontend: Frontend) -> ReportResult:
     with frontend.interruptible(tr("stopping")):
         result = report_result(explain_network(cluster, nic, cancel))
-    if result.ok and cluster.live and nic.lsp:
-        command = cluster.options.command_line("why", nic.key, "DESTINATION")
-        frontend.note(
-            tr("firewalls and OpenFlow are checked only for a connection: {command}", command=command)
-        )
-    return replace(result, has_steps=True)
+    return replace(result, has_steps=True, source="" if nic.why_untraceable else nic.key)
 
 
 def _other_kind(cluster: Cluster, alias: str, name: str, cancel: Cancel, frontend: Frontend) -> ReportResult:
@@ -280,7 +276,7 @@ def _inside_steps(nics: Sequence[Endpoint], checks: EndpointChecks) -> Iterator[
 
 
 def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]:
-    """Yield a step for each target to which no NIC fails to connect: it is reached, or not verified."""
+    """Yield a step for each target to which no NIC fails to connect: it is reached, or not checked."""
     if nic.vlan and not connections.not_checked and not connections.check("gateway").traced:
         yield _unverified("gateway", tr("The gateway is on the physical network."))
     for check in connections.checks:
@@ -291,8 +287,8 @@ def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]
             step = _unverified(check.target, check.why_unknown or usual)
             yield replace(step, severity=Severity.UNKNOWN) if check.is_unread else step
         else:
-            evidence = tr("to {name}", name=tr(TARGET_PHRASES[check.target]))
-            yield passed_step("pod.traced", tr("Path through OVN"), evidence, target=check.target)
+            name = tr(TARGET_NAMES[check.target])
+            yield passed_step("pod.traced", name, Outcome.ALLOWED.label, target=check.target)
 
 
 def _unverified(target: Target, why: str) -> Finding:

@@ -40,6 +40,8 @@ class RuleTable(Struct, Generic[R], frozen=True):
     taken: Sequence[int] = ()
     first_own: int = 0  # the index of the first group that is not one of OVN's built-in ACLs
     is_idle: bool = False  # it only continues to the next table
+    packets: int | None = None  # that its flows have matched; only OpenFlow counts them
+    drops: int = 0
 
     @property
     def rules(self) -> list[R]:

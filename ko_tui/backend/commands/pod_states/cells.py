@@ -1,0 +1,217 @@
+"""The results of each endpoint for its port, its gateway, DNS, the API server and its policies."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Mapping
+from functools import cache, partial
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
+from ko_tui.backend.commands.pod_states.port_states import (
+    EndpointChecks,
+    EndpointTraces,
+    NetworkStates,
+    port_coverage,
+)
+from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES, RowState
+from ko_tui.backend.commands.status.connections import TARGET_NAMES, Target, TargetCheck, TargetPacket
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.findings import in_brief, pod_finding
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
+from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.packet import Protocol
+
+_SERIOUS = (Severity.CRITICAL, Severity.WARNING)
+_WITHOUT_PORT = (RowState.STARTING.key, RowState.OTHER_CNI.key, RowState.PORT_ABSENT.key)
+_NO_TARGET = {
+    "gateway": N_("It has no gateway."),
+    "dns": N_("It uses no DNS Service in its VPC."),
+    "api": N_("Only a pod's first NIC in the default VPC is traced to the API server."),
+}
+
+
+class Cell(Struct, frozen=True):
+    """One result with its sentence. Without an ``outcome``, it does not apply.
+
+    ``packet`` repeats its trace. ``policies`` are those that it is about, the deciding one first.
+    """
+
+    outcome: Outcome | None = None
+    text: str = ""
+    packet: TargetPacket | None = None
+    policies: tuple[ObjectRef, ...] = ()
+    is_pending: bool = False
+
+    def request(self, source: Endpoint) -> TraceRequest | None:
+        """Return the trace behind it, if there is one."""
+        if self.packet is None:
+            return None
+        destination, protocol, port = self.packet
+        return TraceRequest(source.key, destination, Protocol(protocol), dst_port=port, engine="local")
+
+
+PENDING = Cell(Outcome.NOT_CHECKED, is_pending=True)
+
+
+class PodCells(Struct, frozen=True):
+    """The ``state`` of an endpoint, and its ``cells`` by the keys of CELL_TITLES. Without a port, it has no cells."""
+
+    state: Finding
+    cells: Mapping[str, Cell] = {}
+
+    @property
+    def has_problem(self) -> bool:
+        return self.state.severity in _SERIOUS
+
+
+def pod_cells(
+    endpoints: Iterable[Endpoint], states: NetworkStates, checks: EndpointChecks, traces: EndpointTraces
+) -> dict[str, PodCells]:
+    """Return the cells of the endpoints that have a state, by their keys. Those that are alike share one object."""
+    maker = _CellMaker(checks, traces)
+    return {key: maker.shared(end, key, states[key]) for end in endpoints if (key := end.key) in states}
+
+
+def with_age(rows: Mapping[str, PodCells], age: str) -> dict[str, PodCells]:
+    """Return the rows with their ``age`` in place of each result that was OK, which may no longer be true."""
+    old = RowState.OLD.with_details(age=age)
+
+    def aged(row: PodCells) -> PodCells:
+        cells = {
+            name: replace(cell, outcome=Outcome.NOT_CHECKED, text=old.title)
+            for name, cell in row.cells.items()
+            if cell.outcome in (Outcome.DELIVERED, Outcome.ALLOWED)
+        }
+        return PodCells(old if row.state.key == RowState.WELL.key else row.state, {**row.cells, **cells})
+
+    distinct = {id(row): row for row in rows.values()}
+    by_id = {number: aged(row) for number, row in distinct.items()}
+    return {key: by_id[id(row)] for key, row in rows.items()}
+
+
+class _CellMaker:
+    def __init__(self, checks: EndpointChecks, traces: EndpointTraces) -> None:
+        self._checks = checks
+        self._traces = traces
+        self._traced: dict[Target, dict[str, Cell]] = {
+            target: _traced_cells(traces.connections.check(target)) if traces.connections else {}
+            for target in TARGET_NAMES
+        }
+        self._marked = checks.problems.names | traces.names
+        self._shared: dict[Hashable, PodCells] = {}
+
+    def shared(self, end: Endpoint, key: str, state: Finding) -> PodCells:
+        if key in self._marked or end.lsp in self._marked or not has_own_port(end):
+            return PodCells(state, self._cells(end, state))
+        likeness = (
+            (id(state), end.kind, end.phase, end.node, end.gateway),
+            (end.pod_key in self._checks.entered_pods, self._traces.is_done(end)),
+            *map(id, (self._traces.selecting or {}).get(end.lsp, ())),
+            *[id(cells.get(key)) for cells in self._traced.values()],
+        )
+        if likeness not in self._shared:
+            self._shared[likeness] = PodCells(state, self._cells(end, state))
+        return self._shared[likeness]
+
+    def _cells(self, end: Endpoint, state: Finding) -> dict[str, Cell]:
+        is_starting = end.phase == "Pending" and not self._checks.is_past
+        if is_starting or state.key in _WITHOUT_PORT or not has_own_port(end):
+            return {}
+        paths = [self._path(end, target) for target in TARGET_NAMES]
+        return dict(zip(CELL_TITLES, (self._port(end), *paths, self._policy(end, paths)), strict=True))
+
+    def _port(self, end: Endpoint) -> Cell:
+        checks = self._checks
+        if problem := next(filter(_is_of_port, checks.problems.own(end)), None):
+            return self._failed(problem)
+        if checks.is_preliminary:
+            return PENDING
+        coverage = checks.failure or checks.unread_nodes.get(end.node) or port_coverage(end, checks)
+        if coverage.severity is Severity.UNKNOWN:
+            return _not_checked(coverage)
+        if coverage.key == RowState.WELL.key:
+            return Cell(Outcome.DELIVERED, tr("The port is bound, and its interface is up."))
+        return Cell(Outcome.ALLOWED, coverage.title)
+
+    def _failed(self, problem: Problem) -> Cell:
+        return Cell(Outcome.FAILS, in_brief(pod_finding(problem, self._checks.namespace)).title)
+
+    def _undecided(self, end: Endpoint) -> Cell | None:
+        """Return the cell that replaces a good result of the traces, if they are incomplete or in doubt."""
+        if failure := self._checks.failure or self._traces.failure:
+            return _not_checked(failure)
+        if self._traces.is_done(end) and not self._checks.is_preliminary:
+            return None
+        return _not_checked(RowState.CANCELLED.finding()) if self._traces.is_stopped else PENDING
+
+    def _path(self, end: Endpoint, target: Target) -> Cell:
+        if end.kind == "node":
+            return Cell(text=tr("Only pods are traced."))
+        cell = self._traced[target].get(end.key) or _untraced(end, target)
+        if cell.outcome in (Outcome.FAILS, Outcome.BLOCKED):
+            return cell
+        return replace(self._undecided(end) or cell, packet=cell.packet)
+
+    def _policy(self, end: Endpoint, paths: Iterable[Cell]) -> Cell:
+        cell = self._policy_result(end, paths)
+        selecting = (self._traces.selecting or {}).get(end.lsp, ())
+        policies = {(item.kind, item.path): item for item in (*cell.policies, *selecting)}
+        return replace(cell, policies=tuple(policies.values()))
+
+    def _policy_result(self, end: Endpoint, paths: Iterable[Cell]) -> Cell:
+        for problem in self._checks.problems.own(end):
+            if isinstance(problem, PolicyDifference):
+                return replace(self._failed(problem), policies=(problem.owner,))
+        if note := self._traces.policies.get((end.lsp, end.uid)):
+            outcome = Outcome.NOT_CHECKED if note.severity is Severity.UNKNOWN else Outcome.BLOCKED
+            return Cell(outcome, note.title, policies=(note.cause,) if note.cause else ())
+        blocked = next((cell for cell in paths if cell.outcome is Outcome.BLOCKED), None)
+        return blocked or self._undecided(end) or self._selected(end)
+
+    def _selected(self, end: Endpoint) -> Cell:
+        if self._traces.selecting is None:
+            return Cell(Outcome.NOT_CHECKED, tr("The policies could not be read."))
+        if policies := self._traces.selecting.get(end.lsp):
+            return Cell(text=tr("Selected by {names}.", names=", ".join(item.path for item in policies)))
+        return Cell(text=tr("No policy selects it."))
+
+
+def _is_of_port(problem: Problem) -> bool:
+    if isinstance(problem, Difference):
+        return problem.table == "Logical_Switch_Port" and not isinstance(problem, PolicyDifference)
+    return isinstance(problem.subject, Nic) and bool(problem.brief) and problem.severity in _SERIOUS
+
+
+def _not_checked(reason: Finding) -> Cell:
+    return Cell(Outcome.NOT_CHECKED, join(": ", filter(None, (reason.title, reason.evidence))))
+
+
+def _untraced(end: Endpoint, target: Target) -> Cell:
+    if target != "gateway" or not end.gateway:
+        return Cell(text=tr(_NO_TARGET[target]))
+    why = tr("The gateway is on the physical network.") if end.vlan else ""
+    return Cell(Outcome.NOT_CHECKED, why, TargetPacket(end.gateway.partition(",")[0], "icmp", 0))
+
+
+def _traced_cells(check: TargetCheck) -> dict[str, Cell]:
+    """Return the cell of each pod that a check covers."""
+    allowed = cache(
+        partial(Cell, Outcome.ALLOWED, tr("by the logical flows. A trace also checks the nodes."))
+    )
+    undecided = cache(partial(Cell, Outcome.NOT_CHECKED))
+    cells = {pod: allowed(packet) for pod, packet in check.packets.items()}
+    for pod in check.unknown_pods:
+        cells[pod] = undecided(check.reasons.get(pod, ""), check.packets.get(pod))
+    for failure in check.failures:
+        outcome = Outcome.of(False, is_by_policy=failure.is_intended)
+        policies = (failure.cause,) if failure.cause and failure.is_intended else ()
+        cells[failure.pod] = Cell(outcome, failure.why, check.packets.get(failure.pod), policies)
+    return cells

@@ -1,0 +1,202 @@
+"""The table of the Pods screen: rows with cells that can be selected, alone or in groups."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
+from typing import TYPE_CHECKING
+
+from textual import events
+
+from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
+from ko_tui.i18n import N_, tr
+from ko_tui.render.cells import CellWriter
+from ko_tui.render.lines import Line
+from ko_tui.screens.pods.columns import default_columns, optional_columns, sized_columns
+from ko_tui.screens.pods.groups import GroupKey, Outline, PodGroup, SubnetFacts, make_groups
+from ko_tui.screens.pods.rows import MARGIN, RowWriter
+from ko_tui.widgets.line_table import SAMPLE_ROWS
+from ko_tui.widgets.live_table import LiveTable
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.commands.pod_states.cells import PodCells
+
+_KIND_ORDER = {"node": 1, "service": 2}  # pods come first
+_SHORT_TITLES = {"GATEWAY": N_("GW")}
+
+
+class PodTable(LiveTable["Endpoint"]):
+    """``states`` are the cells by endpoint key. While it is grouped, a line is a position in ``entries``."""
+
+    def __init__(self, states: Mapping[str, PodCells]) -> None:
+        super().__init__(
+            default_columns(states),
+            identity=lambda row: (row.kind, row.key),
+            group=_object_id,
+            default_sort_key=_api_server_order,
+            optional_columns=optional_columns(),
+            empty=N_("Waiting for the cluster's pods."),
+            id="endpoints",
+        )
+        self.states = states
+        self.by = ""  # a key of GROUP_FIELDS, or "" for a plain list
+        self.subnets: Mapping[str, SubnetFacts] = {}
+        self.entries: Sequence[PodGroup | Endpoint] = ()
+        self.cell = ""  # the key of the selected cell; "" for the whole row
+        self._choices: dict[GroupKey, bool] = {}
+        self._writer = RowWriter(self._cells, {})
+        self._layout_key: object = None
+
+    @property
+    def entry(self) -> PodGroup | Endpoint | None:
+        """The group or row under the cursor."""
+        if not self.by:
+            return super().current
+        return self.entries[self.cursor] if self.cursor < len(self.entries) else None
+
+    @property
+    def current(self) -> Endpoint | None:
+        entry = self.entry
+        return None if isinstance(entry, PodGroup) else entry
+
+    @property
+    def current_group(self) -> PodGroup | None:
+        entry = self.entry
+        return entry if isinstance(entry, PodGroup) else None
+
+    def show(
+        self, rows: Sequence[Endpoint], haystack: list[str] | None = None, *, follow: bool = False
+    ) -> None:
+        self._layout_key = None
+        super().show(rows, haystack, follow=follow)
+
+    def group_by(self, by: str) -> None:
+        """Group the rows, or with "" list them, and go to the first line."""
+        self.by = by
+        self.entries = ()
+        self._choices = {}
+        self.lines_changed(cursor=0)
+        self.move_to(0)
+
+    def toggle_group(self, group: PodGroup) -> None:
+        """Unfold or fold a group."""
+        self._choices[group.key] = not group.is_open
+        self.lines_changed()
+
+    def toggle_all(self) -> None:
+        """Fold all groups if any lists a row, else unfold them."""
+        groups = [entry for entry in self.entries if isinstance(entry, PodGroup)]
+        unfolds = len(groups) == len(self.entries)
+        self._choices = {leaf.key: unfolds for group in groups for leaf in group.children or [group]}
+        self.lines_changed()
+
+    def select(self, key: str | GroupKey) -> None:
+        """Move the cursor to the row or group with a key. This unfolds the group of a row."""
+        for group in [entry for entry in self.entries if isinstance(entry, PodGroup) and not entry.is_open]:
+            if any(member.key == key for member in group.members):
+                self.toggle_group(group)
+        entries = self.entries or self.shown()
+        self.move_to(next((line for line, entry in enumerate(entries) if entry.key == key), self.cursor))
+
+    def select_first_row(self) -> None:
+        """Move the cursor to the first line that is not a group."""
+        rows = (line for line, entry in enumerate(self.entries) if not isinstance(entry, PodGroup))
+        self.move_to(next(rows, 0))
+
+    def lines_changed(self, *, cursor: int | None = None) -> None:
+        super().lines_changed(cursor=self._regroup() if self.by else cursor)
+
+    def _keep_cursor_on(self, cursor_index: int) -> None:
+        if self.by:
+            self.lines_changed()
+        else:
+            super()._keep_cursor_on(cursor_index)
+
+    def _regroup(self) -> int:
+        """Make the entries again. Return the line of the selected one, or of the nearest above it that is left."""
+        above = self.entries[: self.cursor + 1]
+        groups = make_groups(self.by, self.shown(), self.states, self.subnets, with_empty=not self.narrowed)
+        self.entries = Outline(self._choices, self.page, self.current).entries(groups)
+        lines = {entry.key: line for line, entry in enumerate(self.entries)}
+        return next((lines[entry.key] for entry in reversed(above) if entry.key in lines), 0)
+
+    def rows_near_cursor(self) -> list[Endpoint]:
+        if not self.by:
+            return super().rows_near_cursor()
+        near = self.entries[max(0, self.cursor - self.page) : self.cursor + self.page + 1]
+        return [entry for entry in near if not isinstance(entry, PodGroup)]
+
+    def action_shift(self, columns: int) -> None:
+        """Select the next or the previous cell."""
+        self.widths()
+        names = ["", *self._writer.cell_names]
+        index = names.index(self.cell) + (1 if columns > 0 else -1)
+        self._select_cell(names[max(0, min(index, len(names) - 1))])
+
+    def on_click(self, event: events.Click) -> None:
+        if (name := self._writer.cell_at(event.x)) != self.cell:
+            self._select_cell(name)
+            if self.row_at(event.y) == self.cursor:
+                event.prevent_default()  # only a second click opens it
+
+    def _select_cell(self, name: str) -> None:
+        self.cell = name
+        self.refresh()
+        self.post_message(self.Moved(self, self.cursor))
+
+    def widths(self) -> tuple[int, ...]:
+        """Return the widths. They do not depend on states, on the order or on the filter."""
+        key = self.size.width, self.columns, self.by, bool(self.rows)
+        if key != self._layout_key:
+            self._layout_key = key
+            columns = sized_columns(self.columns, "" if self.has_custom_columns else self.by, self.size.width)
+            titled = [
+                replace(column, title="") if column.title in CELL_TITLES.values() else column
+                for column in columns
+            ]
+            sample = [*self.rows[:SAMPLE_ROWS], *self.rows[SAMPLE_ROWS :: len(self.rows) // SAMPLE_ROWS + 1]]
+            self._cells = CellWriter(titled, sample, self.size.width - MARGIN, max_gap=1)
+            sizes = zip(columns, self._cells.widths, strict=True)
+            self._writer = RowWriter(self._cells, {column.title: size + 1 for column, size in sizes if size})
+            if self.cell not in self._writer.cell_names:
+                self.cell = ""
+        return self._cells.widths
+
+    def header(self, row: int) -> Line:
+        arrows = {self.sorted_by: "v" if self.reversed else "^"}
+        titles = {}
+        for number, (column, width) in enumerate(zip(self.columns, self.widths(), strict=True)):
+            title = (
+                column.title if len(column.title) <= width else _SHORT_TITLES.get(column.title, column.title)
+            )
+            titles[column.title] = arrows.get(number, "") + tr(title)
+        return self._writer.header(titles, self.cell)
+
+    def line_count(self) -> int:
+        return len(self.entries) or super().line_count()
+
+    def line(self, index: int) -> Line:
+        if not (self.entries or len(self.matching)):
+            return super().line(index)
+        self.widths()
+        entry = self.entries[index] if self.entries else self.rows[self.matching[index]]
+        if isinstance(entry, PodGroup):
+            return self._writer.group(entry)
+        return self._writer.row(entry, self.states.get(entry.key), self.cell if index == self.cursor else "")
+
+    def plain(self, index: int) -> str:
+        return "".join(text for text, _ in self.line(index)) if self.by else super().plain(index)
+
+    def wanted_height(self, limit: int) -> int:
+        return limit if self.by or not self.rows else min(limit, self.header_rows + len(self.order))
+
+
+def _api_server_order(endpoint: Endpoint) -> tuple[int, str]:
+    return _KIND_ORDER.get(endpoint.kind, 0), f"{endpoint.namespace}/{endpoint.name}"
+
+
+def _object_id(endpoint: Endpoint) -> str:
+    from ko_tui.backend.access.cluster.inventory import object_id  # not before the first paint
+
+    return object_id(endpoint)

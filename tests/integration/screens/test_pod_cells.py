@@ -1,0 +1,72 @@
+"""The Pods screen: its cells, its groups, and the names that can be opened."""
+
+from __future__ import annotations
+
+from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running
+from tests.integration.screens.driving import drives
+from tests.support.saved import open_model
+
+
+async def opens(driven: Driven, name: str) -> None:
+    await driven.until(lambda: type(driven.app.screen).__name__ == name, name)
+    await driven.settled()
+
+
+async def test_columns_stay_and_enter_opens_a_cell(running: Running) -> None:
+    async with running((80, 24), open_session=open_model, timing=ALL_POD_STATES) as driven:
+        screen = driven.app.screen
+        table = screen.table
+        widths = table.widths()
+        await driven.until(lambda: "connections" in screen.state_reader.parts_read)
+        assert table.widths() == widths
+        await driven.sees("NODE", "POLICY")
+        table.select("default/web-0")
+        await driven.press("right", "right", "right")
+        await driven.sees("[✖]", "203.0.113.1")
+        await driven.press("enter")
+        await opens(driven, "TraceScreen")
+        await driven.press("escape")
+        await opens(driven, "PodsScreen")
+        table.select("prod/api-6b9f7")
+        await driven.press("right", "right", "enter")
+        await opens(driven, "PoliciesScreen")
+        await driven.until(lambda: driven.app.screen.pane.selected == "prod/api-6b9f7")
+        await driven.press("escape")
+        await opens(driven, "PodsScreen")
+
+
+@drives("pods.groups", "pods.unfold")
+async def test_groups_fold_and_keep_the_cursor(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        table = driven.app.screen.table
+        await driven.press("B", "z")
+        assert len(table.entries) == 4
+        await driven.press("enter", "down")
+        selected = table.current
+        assert selected.node == table.entries[0].key[0]
+        table.apply({table.group(table.entries[2]): ()})
+        assert table.current == selected
+        await driven.press("B")
+        await driven.sees("VPC vpc2", "gw 10.16.0.1", " free")
+        await driven.press("B", "B")
+        assert not table.entries
+
+
+async def test_names_open_their_pods_and_escape_returns(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        table = driven.app.screen.table
+        table.select("node//kube-ovn-worker")
+        await driven.press("enter")
+        assert {row.node for row in table.shown()} == {"kube-ovn-worker"}
+        table.select("vpc2/tenant-a")
+        await driven.press("tab", "down", "enter")
+        await driven.until(lambda: [row.name for row in table.shown()] == ["tenant-a", "tenant-b"])
+        await driven.press("escape", "escape", "escape")
+        assert table.current.key == "node//kube-ovn-worker" and not table.narrowed
+        await driven.command("sg")
+        await opens(driven, "GroupsScreen")
+        driven.app.screen.filter_changed("sg1")
+        await driven.press("tab")
+        await driven.until(lambda: driven.app.screen.pane.selected)
+        await driven.press("enter")
+        await driven.until(lambda: [row.key for row in table.shown()] == ["prod/db-0"])
