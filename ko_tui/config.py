@@ -53,7 +53,7 @@ class Settings(SimpleNamespace):
     start: Annotated[
         str,
         "The screen that opens at startup.",
-        "status pods trace pipeline reach map drops openflow console tcpdump",
+        "status pods trace pipeline drops openflow console tcpdump",
     ] = "pods"
     clipboard: Annotated[
         str,

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.map.entry import MapEntry, distinct_problems, is_serious
 from ko_tui.i18n import N_, join, plural, tr
-from ko_tui.render.folding import MIN_TEXT_WIDTH, fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
 from ko_tui.render.status.signs import sign
@@ -29,15 +28,6 @@ _TITLES = {
     "provider": N_("physical network {name}"),
 }
 
-_Filter = Callable[[str], object] | None
-
-
-class MapRow(NamedTuple):
-    """A line of the map and the entry that it belongs to; None for an empty line."""
-
-    line: Line
-    entry: MapEntry | None
-
 
 class _TreeNode(NamedTuple):
     """An entry with the branches that are drawn before it ("" on the first level), and before its problems."""
@@ -45,7 +35,6 @@ class _TreeNode(NamedTuple):
     entry: MapEntry
     branch: str
     problem_indent: str
-    is_closed: bool = False
 
 
 class _SubnetColumns(NamedTuple):
@@ -70,77 +59,27 @@ def map_lines(entries: Sequence[MapEntry], width: int) -> list[Line]:
         )
         example = visible(join(": ", filter(None, (first.object, first.title))))
         summary = (f"{count} {example}", "bad" if is_serious(first) else "warn")
-    return [[summary], *(row.line for row in map_rows(entries, width))]
+    return [[summary], *_tree_lines(entries, width)]
 
 
-def map_rows(
-    entries: Sequence[MapEntry], width: int, *, closed: Collection[str] = (), test: _Filter = None
-) -> list[MapRow]:
-    """Return the map for ``width`` cells.
-
-    ``closed`` has the :func:`entry_key` of each first-level entry that hides those below it. ``test`` is a filter
-    that gets the text of an entry; a match is shown with the entries above and below it, even if they are closed.
-    """
-    nodes = list(_tree(entries, closed, test))
+def _tree_lines(entries: Sequence[MapEntry], width: int) -> Iterator[Line]:
+    nodes = [node for entry in entries for node in (_TreeNode(entry, "", "  "), *_subtree(entry, ""))]
     columns = _subnet_columns([node for node in nodes if node.entry.kind == "subnet"], width)
-    rows: list[MapRow] = []
     for node in nodes:
-        if rows and not node.branch and not node.is_closed:
-            rows.append(MapRow(BLANK, None))
-        line = _subnet_line(node, columns, width) if node.entry.kind == "subnet" else _entry_line(node)
-        rows.append(MapRow(line, node.entry))
-        rows += _problem_rows(node)
-    return rows
+        if node is not nodes[0] and not node.branch:
+            yield BLANK
+        yield _subnet_line(node, columns, width) if node.entry.kind == "subnet" else _entry_line(node)
+        yield from _problem_lines(node)
 
 
-def wrapped_rows(rows: Sequence[MapRow], width: int) -> list[MapRow]:
-    """Return the rows with long lines wrapped to ``width`` cells. The branches of the tree continue beside them."""
+def _subtree(parent: MapEntry, indent: str) -> Iterator[_TreeNode]:
     signs = glyphs()
-    continued = str.maketrans({signs.tee: signs.down, signs.corner: " "})
-    wrapped = []
-    for (branch, *content), entry in rows:
-        first, *others = fold(content, max(MIN_TEXT_WIDTH, width - cell_len(branch[0])))
-        wrapped.append(MapRow([branch, *first], entry))
-        wrapped += [MapRow([(branch[0].translate(continued), "dim"), *line], entry) for line in others]
-    return wrapped
-
-
-def entry_key(entry: MapEntry) -> str:
-    """Return what identifies an entry of the first level."""
-    return f"{entry.kind} {entry.name}"
-
-
-def _tree(entries: Sequence[MapEntry], closed: Collection[str], test: _Filter) -> Iterator[_TreeNode]:
-    for entry in _matching(entries, test):
-        is_closed = test is None and entry_key(entry) in closed
-        yield _TreeNode(entry, "", "  ", is_closed)
-        if not is_closed:
-            yield from _subtree(entry, "", test)
-
-
-def _subtree(parent: MapEntry, indent: str, test: _Filter) -> Iterator[_TreeNode]:
-    if test is not None and test(_search_text(parent)):
-        test = None  # everything below a match is shown
-    signs = glyphs()
-    children = _matching(parent.entries, test)
-    for entry in children:
-        is_last = entry is children[-1]
+    for entry in parent.entries:
+        is_last = entry is parent.entries[-1]
         branch = f"{indent}{signs.corner if is_last else signs.tee} "
         child_indent = f"{indent}{' ' if is_last else signs.down} "
         yield _TreeNode(entry, branch, f"{child_indent}{signs.down if entry.entries else ' '} ")
-        yield from _subtree(entry, child_indent, test)
-
-
-def _matching(entries: Sequence[MapEntry], test: _Filter) -> Sequence[MapEntry]:
-    """Return the entries that match, or have a match below them."""
-    if test is None:
-        return entries
-    return [entry for entry in entries if any(test(_search_text(below)) for below in entry.walk())]
-
-
-def _search_text(entry: MapEntry) -> str:
-    problems = (problem.title for problem in entry.problems)
-    return " ".join((_title(entry), entry.name, entry.address, *entry.details, *problems))
+        yield from _subtree(entry, child_indent)
 
 
 def _title(entry: MapEntry) -> str:
@@ -198,23 +137,10 @@ def _entry_line(node: _TreeNode) -> Line:
         return [(node.branch, "dim"), (visible(entry.address), "name"), (f"  {_details(entry)}", "")]
     facts = ", ".join(filter(None, (visible(entry.address), _ports(entry), _details(entry))))
     title: Piece = (_title(entry), "name" if node.branch else "head")
-    line: list[Piece] = [(node.branch, "dim"), title, (f"  {facts}" if facts else "", "")]
-    return [*line, _closed_mark(entry)] if node.is_closed else line
+    return [(node.branch, "dim"), title, (f"  {facts}" if facts else "", "")]
 
 
-def _closed_mark(entry: MapEntry) -> Piece:
-    """Return the sign of a closed entry, with the number of serious problems that it hides."""
-    signs = glyphs()
-    if hidden := sum(map(is_serious, distinct_problems(entry.entries))):
-        return f"  {signs.closed} {signs.bad} {hidden}", "bad"
-    return f"  {signs.closed}", "dim"
-
-
-def _problem_rows(node: _TreeNode) -> Iterator[MapRow]:
+def _problem_lines(node: _TreeNode) -> Iterator[Line]:
     for problem in node.entry.problems:
-        text = visible(problem.title)
-        if is_serious(problem):
-            yield MapRow([(node.problem_indent, "dim"), (f"{glyphs().bad} {text}", "bad")], node.entry)
-        elif not node.is_closed:
-            glyph, tone = sign(problem.severity)
-            yield MapRow([(node.problem_indent, "dim"), (f"{glyph} {text}", tone)], node.entry)
+        glyph, tone = (glyphs().bad, "bad") if is_serious(problem) else sign(problem.severity)
+        yield [(node.problem_indent, "dim"), (f"{glyph} {visible(problem.title)}", tone)]

@@ -20,9 +20,6 @@ _MODE_SCREENS = {
     "pods": "pods.screen:PodsScreen",
     "trace": "trace.builder:BuilderScreen",
     "pipeline": "flows.datapaths:PipelineScreen",
-    "reach": "reach.grid:GridScreen",
-    "map": "map:MapScreen",
-    "what-if": "what_if:WhatIfScreen",
     "changes": "changes:ChangesScreen",
     "drops": "drops.counters:DropsScreen",
     "openflow": "flows.nodes:OpenFlowScreen",
@@ -88,7 +85,6 @@ def every_command() -> Iterator[tuple[str, Command]]:
     groups = [
         ("everywhere", EVERYWHERE),
         ("lists", (*MOVES, *SORTING)),
-        ("grid", _load("widgets.cell_grid:SIDEWAYS")),
         ("trace result", _load("widgets.rail_view:STEPPING")),
     ]
     # ``vars`` leaves out inherited commands.

@@ -105,7 +105,6 @@ class ScreenMode:
         )
 
 
-_REACH = "[DESTINATION [PROTOCOL] [PORT] | --from FILTER]"
 _TRACE = "[SOURCE DESTINATION[:PORT] [PROTOCOL] [PORT]]"
 _PODS = "[-n NAMESPACE] [-l SELECTOR] [FILTER]"
 SCREEN_MODES: tuple[ScreenMode, ...] = (
@@ -132,15 +131,6 @@ SCREEN_MODES: tuple[ScreenMode, ...] = (
         "datapath",
     ),
     ScreenMode(
-        "reach",
-        "5",
-        N_("Reach"),
-        N_("which pods can connect to which Services"),
-        ("reach",),
-        _REACH,
-        "endpoint",
-    ),
-    ScreenMode(
         "changes",
         "6",
         N_("Changes"),
@@ -150,16 +140,6 @@ SCREEN_MODES: tuple[ScreenMode, ...] = (
     ),
     ScreenMode(
         "drops", "7", N_("Drops"), N_("dropped packets, each with its rule"), ("drops",), "[--all] [FILTER]"
-    ),
-    ScreenMode("map", "8", N_("Map"), N_("VPCs, subnets and gateways"), ("map",), "[FILTER]"),
-    ScreenMode(
-        "what-if",
-        "",
-        N_("What-if"),
-        N_("what a change breaks or allows"),
-        ("what-if",),
-        N_("FILE | nbctl COMMAND"),
-        "file",
     ),
     ScreenMode(
         "openflow",

@@ -19,10 +19,8 @@ class Shortcut(Enum):
     TAB_2 = "2,f2", N_("Pods")
     TAB_3 = "3,f3", N_("Trace")
     TAB_4 = "4,f4", N_("Flows")
-    TAB_5 = "5,f5", N_("Reach")
     TAB_6 = "6,f6", N_("Changes")
     TAB_7 = "7,f7", N_("Drops")
-    TAB_8 = "8,f8", N_("Map")
 
     COMMAND = "colon", N_("Type a command")
     HELP = "question_mark", N_("Help")

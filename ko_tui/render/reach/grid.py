@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, TypeVar
 
 from rich.cells import cell_len
 
-from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, failure_reasons, group_names
-from ko_tui.backend.paths.reach.result import Reach, ReachState
+from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, group_names
+from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.i18n import N_, english, plural, tr
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, spaced, warnings
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, plain, spaced
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.reach.open_ports import open_ports_lines
-from ko_tui.render.reach.sources import reach_groups, reach_lines, reach_reason, reach_state, state_word
+from ko_tui.render.reach.sources import reach_lines, state_word
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -30,11 +30,7 @@ HEADINGS: dict[str, str] = {
 }
 
 T = TypeVar("T")
-_MIN_NAME_WIDTH = 9
 _MAX_NAME_WIDTH = 24
-_MIN_CELL_WIDTH = 4
-_MAX_TITLE_WIDTH = 18
-_RESULT_WIDTH = 13
 _GAP = "  "
 _MAX_NAMED_SOURCES = 3
 _MAX_NAMED_SERVICES = 2
@@ -120,45 +116,10 @@ def cell_piece(cell: GridCell | None) -> Piece:
     return plain(cell_line(cell)), state_word(cell.states[0][0])[1] if cell and cell.states else "dim"
 
 
-def cell_reason_lines(column: GridColumn, by: Grouping, name: str) -> list[Line]:
-    """Return each result and reason among the sources of a cell, followed by these sources."""
-    if column.problem:
-        return warnings([column.problem], "")
-    lines: list[Line] = []
-    for group in reach_groups(column.of(by, name)):
-        sources = named([reach.source.display_key for reach in group], 2)
-        state, tone = reach_state(group[0])
-        reason = visible(reach_reason(group[0]))
-        lines.append([(f"{padded(state, _RESULT_WIDTH)}{_GAP}", tone), (reason or sources, "")])
-        if reason:
-            lines.append([(f"{padded('', _RESULT_WIDTH)}{_GAP}{sources}", "dim")])
-    return lines
-
-
-def cell_reasons_text(results: Iterable[Reach]) -> str:
-    """Return the most frequent reason in a cell, with its number of sources if there are other reasons."""
-    reasons = failure_reasons(results)
-    if not reasons:
-        return ""
-    why, sources = reasons[0]
-    return why if len(reasons) == 1 else f"{why} ({len(sources)})"
-
-
-def name_width(names: Sequence[str], by: str) -> int:
-    """Return the width of the first column."""
-    widest = max(map(cell_len, [*names, tr(HEADINGS[by])]))
-    return max(_MIN_NAME_WIDTH, min(_MAX_NAME_WIDTH, widest))
-
-
-def column_width(title: str, cells: Iterable[str]) -> int:
-    """Return the width of a Service's column. A long title is truncated, but never a cell."""
-    return max(_MIN_CELL_WIDTH, min(_MAX_TITLE_WIDTH, cell_len(title)), *map(cell_len, cells))
-
-
 def grid_lines(columns: Sequence[GridColumn], by: Grouping, width: int) -> list[Line]:
     """Return the grid for a terminal of this width. Columns that do not fit follow in further tables.
 
-    As on the screen, the rows are the Services unless there are more groups of sources.
+    The rows are the Services unless there are more groups of sources.
     """
     names = group_names(columns, by)
     titles = [column.target.title for column in columns]

@@ -70,7 +70,7 @@ class EndpointCommands:
     def action_reach_from(self) -> None:
         """Show which Services the endpoint can connect to."""
         if (endpoint := self._screen.selected_row()) is not None:
-            self._screen.app.push_screen(make_screen("reach", f"--from ~^{endpoint.key}$"))
+            self._screen.run_line(f"reach --from ~^{endpoint.key}$ --by pod")
 
     def action_why(self) -> None:
         """Run ``:why``, which checks each step of the endpoint's network setup."""

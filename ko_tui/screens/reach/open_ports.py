@@ -42,7 +42,7 @@ class OpenPortsScreen(TableScreen[Opening]):
     If the words name a Service or several sources, the screen for those replaces it.
     """
 
-    mode = "reach"
+    mode = "pods"
     enter_hint = N_("trace")
     counts_rows = False
     topic = "reach"
@@ -96,7 +96,7 @@ class OpenPortsScreen(TableScreen[Opening]):
         if self.is_active and self.request:
             self.app.switch_screen(make_screen("reached", self.request, given=self.given))
         elif self.is_active:
-            self.app.switch_screen(make_screen("reach", str(self.given)))
+            self.run_line(f"reach {self.given} --by pod")
 
     def show_details(self) -> None:
         row = self.table.current

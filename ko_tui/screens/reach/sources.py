@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 class ReachScreen(TableScreen[list[Reach]]):
     """A row for each group of sources with the same result. Enter lists a group, or traces a single source."""
 
-    mode = "reach"
+    mode = "pods"
     enter_hint = N_("open")
     counts_rows = False
     topic = "reach"

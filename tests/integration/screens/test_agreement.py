@@ -44,7 +44,7 @@ async def result_of(driven: Driven, line: str) -> str:
 async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
     cluster = open_model()
     async with running(
-        open_session=lambda: cluster, settings=Settings(start="what-if"), settle=False
+        open_session=lambda: cluster, settings=Settings(start="console"), settle=False
     ) as driven:
         assert "▷" in await result_of(driven, "reach default/server icmp --from client")
         put_in_doubt(cluster)
@@ -69,14 +69,14 @@ async def test_refused_policies_are_not_reported_as_absent(
 ) -> None:
     cluster = refusing(NETWORK_POLICIES, monkeypatch)
     async with running(
-        open_session=lambda: cluster, settings=Settings(start="what-if"), settle=False
+        open_session=lambda: cluster, settings=Settings(start="console"), settle=False
     ) as driven:
         assert "has none" not in await result_of(driven, "netpol")
         await driven.sees(REFUSAL)
 
 
 async def test_screens_have_the_notes_and_errors_of_their_commands(running: Running) -> None:
-    async with running(open_session=open_demo, settings=Settings(start="what-if"), settle=False) as driven:
+    async with running(open_session=open_demo, settings=Settings(start="console"), settle=False) as driven:
         await result_of(driven, "reach sts/web --from client")
         await driven.sees("using default/web-0")
         await driven.command("changes svc/default/wbe")
@@ -85,7 +85,7 @@ async def test_screens_have_the_notes_and_errors_of_their_commands(running: Runn
 
 @pytest.mark.slow
 async def test_the_trace_screen_has_the_dns_lookup(running: Running) -> None:
-    async with running(open_session=open_demo, settings=Settings(start="what-if"), settle=False) as driven:
+    async with running(open_session=open_demo, settings=Settings(start="console"), settle=False) as driven:
         await result_of(driven, "trace from default/web-0")
         driven.app.screen.field("destination").value = "http://10-16-0-11.default.pod.cluster.local"
         await driven.sees("cannot reach DNS")

@@ -43,8 +43,8 @@ async def test_a_place_keeps_its_filter_and_its_line(running: Running) -> None:
         await driven.press("slash")
         await driven.type("coredns")
         await driven.press("enter", "j")
-        await driven.press("8")
-        await driven.until(lambda: driven.app.current_mode == "map")
+        await driven.press("1")
+        await driven.until(lambda: driven.app.current_mode == "status")
         await driven.press("escape", "2")
         await driven.until(lambda: driven.app.current_mode == "pods")
         screen = driven.app.screen

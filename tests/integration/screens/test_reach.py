@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.commands.reach import query as reach_query
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.reach.sources import ReachScreen
 from ko_tui.screens.trace.result import TraceScreen
@@ -32,7 +31,7 @@ async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running
 
 
 @pytest.mark.slow
-@drives("go.reach", "pods.who", "reach.object")
+@drives("pods.who", "reach.object")
 async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> None:
     async with running((120, 40), open_session=open_model) as driven:
         table = driven.app.screen.table
@@ -53,46 +52,13 @@ async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> 
 
 
 @pytest.mark.slow
-@drives("go.reach", "grid.by", "grid.filter", "cells.left", "cells.right", "list.choose")
-async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    every = reach_query.grid_targets
-    monkeypatch.setattr(
-        reach_query,
-        "grid_targets",
-        lambda session, **_: every(session, is_target=lambda end: end.name in ("empty", "hairpin")),
-    )
-    async with running((80, 24), open_session=open_model) as driven:
-        await driven.type(":reach")
-        await driven.press("enter")
-        await driven.sees("2 of 2 Services", "hairpin:80", "8 Allowed, 1 Fails, 1 Not checked")
-        await driven.press("right")
-        await driven.sees("[8 Allowed, 1 Fails, 1 Not checked]", "Static route", "default/web-0")
-        await driven.press("left", "right", "enter")
-        await driven.sees("default -> svc/default/hairpin:80", "OVN allows 8 of 12")
-        await driven.press("escape", "slash")
-        await driven.type("vpc2")
-        await driven.press("enter")
-        await driven.until(lambda: "prod" not in driven.text())
-        await driven.press("escape", "B")
-        await driven.sees("ovn-default")
-        await driven.press("B", "B")
-        await driven.sees("default/client")
-        await driven.press("G")
-        await driven.sees("vpc2/tenant-b")
-
-
-@pytest.mark.slow
 @drives("pods.reaches")
 async def test_the_services_that_a_pod_reaches(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.type("2/default/client")
         await driven.press("enter")
         await driven.choose("Services it can connect")
-        await driven.sees(
-            "reachable from default/client", "web:80           Allowed", "Fails  The Service has no ready"
-        )
-        await driven.press("enter")
-        await driven.sees("has no ready endpoint", "default/client -> svc/default/empty")
+        await driven.sees("web:80", "Allowed", "The Service has no ready")
 
 
 @pytest.mark.slow

@@ -28,13 +28,13 @@ async def visit(driven: Driven, place: ScreenMode) -> BaseScreen:
     await driven.go(place)
     await driven.until(lambda: driven.app.screen.is_mounted)
     screen: Any = driven.app.screen
-    if place.mode not in ("console", "what-if"):
+    if place.mode != "console":
         await driven.until(lambda: screen.taken_at, f"the first answer in {place.mode}")
     return screen  # type: ignore[no-any-return]
 
 
-ONCE = ("map", "what-if", "netpol")  # their lists and texts look like those of others
-UNSEEN = (*ONCE, "reach", "changes", "sg")
+ONCE = ("netpol",)  # their lists and texts look like those of others
+UNSEEN = (*ONCE, "changes", "sg")
 
 
 async def every_place(pictures: Pictures) -> None:

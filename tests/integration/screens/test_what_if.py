@@ -15,7 +15,6 @@ from tests.integration.screens.driving import drives
 from tests.support.saved import open_model
 
 
-@drives("go.what-if")
 async def test_the_effects_of_a_file_open_as_text(
     running: Running, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -26,9 +26,6 @@ CHECKING_NODES = (25, 40)  # the same for the screens that read the nodes, their
 QUIET = (
     "trace",
     "pipeline",
-    "reach",
-    "map",
-    "what-if",
     "changes",
     "openflow",
     "console",

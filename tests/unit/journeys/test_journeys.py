@@ -46,10 +46,7 @@ JOURNEYS = {
     "pipeline": Journey(("4", "down"), "PipelineScreen"),
     "pipeline-tables": Journey((":lflow ovn-default",), "FlowsScreen"),
     "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),
-    "reach": Journey(("5",), "GridScreen"),
     "reach-pod": Journey((":reach prod/api-6b9f7 tcp 80",), "ReachScreen"),
-    "map": Journey(("8", "down"), "MapScreen"),
-    "what-if": Journey((":what-if",), "WhatIfScreen"),
     "changes": Journey(("6", "down"), "ChangesScreen"),
     "drops": Journey(("7", "down"), "DropsScreen"),
     "openflow": Journey((":openflow",), "OpenFlowScreen"),
@@ -111,7 +108,6 @@ async def test_pods_opens_on_the_namespace_of_n(running: Running) -> None:
         (":flows /no-such-word", "2", "4"),
         (":flows ovn-default /no-such-word",),
         (":flows /10.96.0.10", "2", "4"),
-        (":map no-such-word",),
     ],
 )
 async def test_escape_clears_the_filter_before_it_leaves(running: Running, steps: tuple[str, ...]) -> None:

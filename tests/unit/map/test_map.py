@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from itertools import groupby
 from typing import Any
 
 import pytest
@@ -18,7 +17,7 @@ from ko_tui.backend.network.subnets.vpcs import OneWayPeering, SubnetsOverlap
 from ko_tui.cli.entry import main
 from ko_tui.i18n import set_language
 from ko_tui.render.lines import plain
-from ko_tui.render.map import entry_key, map_lines, map_rows
+from ko_tui.render.map import map_lines
 from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.saved import ON_MODEL
 
@@ -89,16 +88,6 @@ def test_what_is_wrong_has_a_sentence(broken: list[MapEntry]) -> None:
     assert "Subnet central has no ready gateway node" in shown
     assert "198.51.100.7  DNAT TCP 80 to 10.99.0.3 port 8080" in shown
     assert "IptablesDnatRule is not ready" in shown
-
-
-def test_closed_entries_and_a_filter(broken: list[MapEntry]) -> None:
-    closed = {entry_key(entry) for entry in broken}
-    rows = (row.entry for row in map_rows(broken, 80, closed=closed) if row.entry is not None)
-    assert [entry for entry, _ in groupby(rows)] == broken  # those that are not ready have a line more
-    found = [
-        row.entry.name for row in map_rows(broken, 80, closed=closed, test=lambda t: "198." in t) if row.entry
-    ]
-    assert list(dict.fromkeys(found)) == ["vpc3", "gw", "web"]
 
 
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:

@@ -28,7 +28,7 @@ def test_cells_count_the_sources_of_a_group(columns: list[GridColumn]) -> None:
     assert group_names(columns, "namespace") == ["default", "vpc2"]
     cell = columns[0].cells("namespace")["default"]
     assert (cell.count, cell.reached, cell.unknown) == (12, 8, 3)
-    assert len(columns[0].of("namespace", "vpc2")) == 2
+    assert len(columns[0].groups("namespace")["vpc2"]) == 2
     assert "ovn-default" in columns[0].cells("subnet")
 
 

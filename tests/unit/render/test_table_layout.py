@@ -7,7 +7,6 @@ import pytest
 from ko_tui.render.cells import CellWriter, share_rows, short_hosts
 from ko_tui.render.columns import Column, lay_out, node_column
 from ko_tui.render.lines import plain
-from ko_tui.render.map import MapRow, wrapped_rows
 
 REASON = "192.168.100.1 is on a physical network and OVN has not learned its MAC address."
 ROW = ("default/underlay", REASON, "kube-ovn-control-plane")
@@ -69,9 +68,3 @@ def test_names_that_differ_never_look_the_same(width: int) -> None:
     assert len(set(shown)) == len(names)
     assert max(map(len, shown)) <= width
     assert [plain(cells.lines(name)[0]).rstrip() for name in names] == shown
-
-
-def test_a_long_line_of_the_map_wraps() -> None:
-    rows = wrapped_rows([MapRow([("  ", "dim"), (REASON, "warn")], None)], 50)
-    assert " ".join(plain(row.line).strip() for row in rows) == REASON
-    assert max(len(plain(row.line)) for row in rows) <= 50

@@ -43,9 +43,6 @@ def test_every_other_option_is_refused_by_name(mode: str, word: str) -> None:
         ("changes", "web --since '2026-12-22 14:00'", {"--since": ["2026-12-22 14:00"]}, "web"),
         ("changes", "--since=2h --all /a --b", {"--since": ["2h"], "--all": [""]}, "/a --b"),
         ("pods", r"'^prod/\w' --namespace prod", {"-n": ["prod"]}, r"^prod/\w"),
-        ("what-if", "--all -- nbctl --if-exists ls-del a", {"--all": [""]}, "nbctl --if-exists ls-del a"),
-        ("what-if", "nbctl --may-exist ls-add 'a b'", {}, "nbctl --may-exist ls-add 'a b'"),
-        ("what-if", "/tmp/policy.yaml --delete", {"--delete": [""]}, "/tmp/policy.yaml"),
         ("trace", "a -> b", {}, "a -> b"),
     ],
 )

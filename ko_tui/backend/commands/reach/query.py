@@ -237,11 +237,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
             raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))
         if not any(map(is_source, filter(has_own_port, cluster.inventory().endpoints))):
             raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))
-        frontend.preview(targets)
-        columns = []
-        for column in reach_grid(cluster, targets, is_source=is_source, cancel=cancel, nodes=nodes):
-            columns.append(column)
-            frontend.preview(column)
+        columns = list(reach_grid(cluster, targets, is_source=is_source, cancel=cancel, nodes=nodes))
         if len(columns) < len(targets):
             frontend.note(
                 tr("stopped after {count:,} of {total:,} Services.", count=len(columns), total=len(targets))

@@ -90,7 +90,6 @@ class WhatIf(Query[WhatIfResult], frozen=True):
             group=_NORTHD,
         ),
     ] = False
-    namespace: str | None = None  # in place of -n
 
     @classmethod
     def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:
@@ -142,7 +141,7 @@ class WhatIf(Query[WhatIfResult], frozen=True):
         if self.nbctl:
             return partial(copy.nbctl, self._nbctl_args())
         name = tr("Standard input") if self.file == "-" else self.file or "manifests"
-        manifests = read_manifests(text, name, self.namespace or cluster.default_namespace)
+        manifests = read_manifests(text, name, cluster.default_namespace)
         return prepare_change(cluster, copy, manifests, delete=self.delete)
 
 

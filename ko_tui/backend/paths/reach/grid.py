@@ -106,10 +106,6 @@ class GridColumn(Struct, frozen=True):
             groups.setdefault(group_of(reach.source, by), []).append(reach)
         return groups
 
-    def of(self, by: Grouping, name: str) -> list[Reach]:
-        """Return the results of one cell."""
-        return list(self.results.only(self.results.roster.groups(_GROUP_OF[by]).get(name, 0)))
-
 
 class GroupSummary(Struct, frozen=True):
     """A cell in JSON. ``reasons`` has the sources that cannot connect, by reason."""

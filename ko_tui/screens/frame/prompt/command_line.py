@@ -80,7 +80,10 @@ def run_word(screen: CommandHost, name: str, text: str) -> None:
         screen.navigator.begin_visit(*route)
     elif name in INLINE_COMMANDS and (not other_view or text != name):
         screen.ko.command_history.add(text)
-        _show_inline(screen, name, text)
+        if name == "reach" and (given := read_words(name, text.removeprefix(name))).rest:
+            open_reach(screen, given)
+        else:
+            _show_inline(screen, name, text)
     elif name in SHELL_COMMANDS:
         _show_shell_line(screen, name, text)
     elif other_view:
@@ -120,10 +123,7 @@ def _open_screen(screen: CommandHost, mode: str, name: str, words: str) -> None:
         screen.navigator.begin_visit(mode, words)
         return
     given = read_words(mode, words, name)
-    if mode == "reach" and words:
-        open_reach(screen, given)
-    else:
-        screen.navigator.begin_visit(mode, _screen_words(mode, name, words, given))
+    screen.navigator.begin_visit(mode, _screen_words(mode, name, words, given))
 
 
 def _screen_words(mode: str, name: str, words: str, given: GivenWords) -> str:
@@ -139,13 +139,7 @@ def _screen_words(mode: str, name: str, words: str, given: GivenWords) -> str:
 
 
 def open_reach(screen: CommandHost, given: GivenWords) -> None:
-    """Open the sources that reach ``DESTINATION [PROTOCOL] [PORT]``, or the table of Services. Raises UsageError."""
-    if not given.rest:
-        is_table = given.options.keys() & {"--to", "--by"} or "--from" not in given.options
-        screen.app.push_screen(
-            make_screen("reach", str(given)) if is_table else make_screen("open ports", None, given)
-        )
-        return
+    """Open the sources that reach ``DESTINATION [PROTOCOL] [PORT]``. Raises UsageError."""
     if option := min(given.options.keys() & {"--to", "--by"}, default=""):
         raise UsageError(
             tr("{option} is for the table of all Services. Omit the destination.", option=option)

@@ -32,7 +32,6 @@ SCREEN_FLAGS: Mapping[str, Sequence[str]] = {
     "reach": ["-n", "--from", "--to", "--by", "--all", "--all-nodes"],
     "changes": ["-n", "--since", "--all", "--effects"],
     "drops": ["--all", "--watch"],
-    "what-if": ["-n", "--delete", "--all"],
     "tcpdump": ["-c", "-w", "--seconds", "--also"],
 }
 """The options that each mode honours. Their other names and their values come from the query of the mode."""
@@ -53,7 +52,6 @@ SCREEN_EQUIVALENTS: Mapping[str, str] = {
     "--help": N_("Press ? for help."),
 }
 """For an option that is refused, what does the same on the screen."""
-NBCTL = ("nbctl", "ovn-nbctl")
 _DATE_AND_TIME = r"\d{4}-\d\d-\d\d \d\d?:\d\d\S*"  # one word, also without quotes
 _WORD = regex(rf"""{_DATE_AND_TIME}|(?:'[^']*'|"[^"]*"|\S)+""")
 _OPTION = regex(r"--?[A-Za-z][\w-]*(?:=.*)?")
@@ -93,7 +91,7 @@ def read_words(mode: str, text: str, name: str = "") -> GivenWords:
     for word in words:
         if word == "--":
             rest += words
-        elif _ends_options(mode, word):
+        elif word.startswith("/"):
             rest += [word, *words]
         elif _OPTION.fullmatch(word):
             option = _find_option(mode, word.partition("=")[0], name or mode)
@@ -101,12 +99,7 @@ def read_words(mode: str, text: str, name: str = "") -> GivenWords:
         else:
             rest.append(word)
     typed = text.strip() if len(rest) == len(_WORD.findall(text)) else " ".join(rest)
-    return GivenWords(options, typed if mode == "what-if" else _unquoted(typed))
-
-
-def _ends_options(mode: str, word: str) -> bool:
-    """Return whether a word begins a filter; in what-if, where a path begins with a slash, a command of ovn-nbctl."""
-    return word in NBCTL if mode == "what-if" else word.startswith("/")
+    return GivenWords(options, _unquoted(typed))
 
 
 def screen_options(mode: str) -> list[ScreenOption]:

@@ -36,6 +36,10 @@ _FILE_FOLLOWS = regex(r"(?:capture|tcpdump) (?:.* )?-w")
 _UNESCAPED_SPACE = regex(r"(?<!\\) ")
 _SHELL_SPECIAL = regex(r"""[ '"\\]""")
 _LEAD_IN = regex(r".*(?:: |：)")  # "Go to Pods: " would repeat the name beside it
+_WITHOUT_SCREEN = (
+    Command("query.reach", None, "", colon=("reach",), complete="endpoint"),
+    Command("query.what-if", None, "", colon=("what-if",), complete="file"),
+)
 
 
 def completer(screen: WorkerScreen, file_suffixes: Sequence[str] = ()) -> Completer:
@@ -50,7 +54,7 @@ def _complete(
     name, space, args = text.lstrip().partition(" ")
     if not space:
         return [*_screen_commands(commands, name), *_query_commands(name)]
-    command = by_colon(name, commands)
+    command = by_colon(name, [*commands, *_WITHOUT_SCREEN])
     before, _, last = text.rpartition(" ")
     if options := _options(name, command, last):
         return [(f"{before} {option} ", "option") for option in options]
