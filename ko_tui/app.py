@@ -27,7 +27,7 @@ from textual.theme import Theme
 
 from ko_tui.config import Settings, load, resolve_theme
 from ko_tui.errors import UsageError
-from ko_tui.i18n import pick_language, set_language, tr
+from ko_tui.i18n import pick_language, set_command_style, set_language, tr
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.frame.app.login import run_suspended
 from ko_tui.screens.frame.app.session_holder import SessionHolder
@@ -147,7 +147,14 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         ShutdownWatcher(self, lambda seconds: self.session_holder.stop_tasks(seconds)).start()
         self.app_resume_signal.subscribe(self, _repaint)
 
+    def _screen_advice(self, text: str) -> str:
+        from ko_tui.screens.frame.prompt.advice import screen_advice  # the first paint must not wait for it
+
+        session = self.session_holder.present or self.session_holder.opened
+        return screen_advice(text, session.options if session else None)
+
     def on_mount(self) -> None:
+        set_command_style(None if self.dashboard else self._screen_advice)  # a dashboard has no prompt
         self.theme_changed_signal.subscribe(self, self._remember_theme)
         if self.settings.keys:
             self.set_keymap(textual_keymap(self.settings.keys))
@@ -175,6 +182,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
             self.screen.run_line(self.start_command)
 
     async def on_unmount(self) -> None:
+        set_command_style(None)
         if self.session_holder.running:
             await asyncio.to_thread(self.session_holder.stop_tasks)
         self.session_holder.close()
@@ -314,7 +322,7 @@ def first_mode(start: str, files: Sequence[str]) -> str:
     if not files or start not in ("pods", "status"):
         return start
     if len(files) > 1 or Path(files[0]).is_dir():
-        return "pipeline"
+        return "flows"
     try:
         with Path(files[0]).open("rb") as stream:
             head = stream.read(1 << 16)
@@ -322,7 +330,7 @@ def first_mode(start: str, files: Sequence[str]) -> str:
         return start
     if not head.startswith(b"OVSDB "):
         return start
-    return "pipeline" if b"OVN_Southbound" in head else "console"
+    return "flows" if b"OVN_Southbound" in head else "console"
 
 
 def _load_settings(options: argparse.Namespace) -> Settings:

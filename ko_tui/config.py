@@ -29,6 +29,7 @@ _REMOVED = frozenset(
     }
 )
 """Settings of 0.2.0 that are ignored. Every file that was made from its template has them."""
+_OLD_SCREENS = {"capture": "tcpdump", "pipeline": "flows", "reach": "pods", "map": "pods"}  # of 0.2.0
 
 
 class ConfigError(UsageError):
@@ -53,7 +54,7 @@ class Settings(SimpleNamespace):
     start: Annotated[
         str,
         "The screen that opens at startup.",
-        "status pods trace pipeline drops openflow console tcpdump",
+        "status pods trace flows drops openflow console tcpdump",
     ] = "pods"
     clipboard: Annotated[
         str,
@@ -62,7 +63,7 @@ class Settings(SimpleNamespace):
     ] = "auto"
     pod_columns: Annotated[
         str,
-        "Columns of the pod list, such as KIND,NAME,IP,NODE. Empty: as many as fit. Press C to choose.",
+        "Columns of the pod list, such as KIND,NAME,IP,NODE. Empty: as many as fit. Type :columns to choose.",
     ] = ""
     history_lines: Annotated[int, "Number of traces and commands to keep in the history. 0 disables it."] = (
         500
@@ -127,8 +128,8 @@ def parse_settings(values: Mapping[str, Any], origin: str) -> Settings:
     """Return settings from plain values, each checked. Raises ConfigError that names ``origin`` and the setting."""
     docs = setting_docs()
     values = {name: value for name, value in values.items() if name not in _REMOVED}
-    if values.get("start") == "capture":  # its name in 0.2.0
-        values["start"] = "tcpdump"
+    if start := _OLD_SCREENS.get(str(values.get("start"))):
+        values["start"] = start
     for name, value in values.items():
         if name not in docs:
             raise ConfigError(

@@ -26,6 +26,7 @@ LOCALE_DIRECTORY = Path(__file__).with_name("locale")
 
 _WIDE_SEPARATORS = {" and ": " 和 ", "; ": "；", ": ": "：", ", ": "，", ". ": "。"}
 _language: str = ENGLISH
+_restyle_commands: Callable[[str], str] | None = None
 
 
 class Phrase(str):
@@ -51,16 +52,19 @@ class Phrase(str):
         edit: Callable[[str], str] | None = None,
         language: str = "",
     ) -> Self:
+        restyle = None if language else _restyle_commands
         language = language or _language
         text = translate(template, language, context)
         if values:
             text = fill(text, {name: _in_language(value, language) for name, value in values.items()})
-        phrase = super().__new__(cls, edit(text) if edit else text)
+        text = edit(text) if edit else text
+        shown = restyle(text) if restyle and "ko-tui " in text else text
+        phrase = super().__new__(cls, shown)
         phrase.template = template
         phrase.values = values
         phrase.context = context
         phrase.edit = edit
-        phrase.language = language
+        phrase.language = language if shown == text else ""  # so that in_language restores the commands
         return phrase
 
     @property
@@ -106,7 +110,7 @@ def tr(template: str, /, **values: object) -> str:
     """
     if not isinstance(template, Phrase):
         return Phrase(template, values)
-    return template.with_values(values) if values else template.in_language(_language)
+    return template.with_values(values) if values or template.language != _language else template
 
 
 def N_(template: str) -> str:
@@ -173,6 +177,17 @@ def set_language(language: str) -> None:
     """Set the language of all texts that are made from now on."""
     global _language
     _language = language
+
+
+def set_command_style(restyle: Callable[[str], str] | None) -> None:
+    """Set how new texts show the commands of ko-tui that they advise; None for a shell. JSON is not affected."""
+    global _restyle_commands
+    _restyle_commands = restyle
+
+
+def for_shell(text: str) -> str:
+    """Return a text with its commands as a shell takes them."""
+    return text.in_language(_language) if isinstance(text, Phrase) else text
 
 
 def current_language() -> str:

@@ -4,14 +4,22 @@ from __future__ import annotations
 
 import argparse
 import re
+import shlex
 from collections.abc import Sequence
 from functools import partial
-from typing import Any, NoReturn
+from itertools import takewhile
+from typing import Any, NamedTuple, NoReturn
 
-from ko_tui.backend.commands.query import Query, Result
-from ko_tui.backend.commands.query_fields import QueryField, query_fields
+from ko_tui.backend.access.cluster.tool_calls import TOOLS
+from ko_tui.backend.commands.ko.tools.query import RunTool
+from ko_tui.backend.commands.query import Frontend, Query, Result
+from ko_tui.backend.commands.query_fields import QueryField, given_fields, query_fields, query_words
 from ko_tui.errors import UsageError
+from ko_tui.global_options import COMMON_OPTIONS, add_global_options, find_command, optional_options
 from ko_tui.i18n import N_, join, tr
+from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_query
+from ko_tui.render.help_formatter import HelpFormatter
 from ko_tui.util.arguments import ARGUMENTS, OUTPUT, GroupedParser
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
@@ -38,6 +46,17 @@ _TEMPLATES = (
     N_("argument {name}: invalid int value: {value}"),
     N_("argument {name}: invalid float value: {value}"),
 )
+_DESTINATION_AT = {
+    "explain": 0,
+    "whois": 0,
+    "why": 0,
+    "reach": 0,
+    "trace": 1,
+    "fix": 1,
+    "when": 1,
+    "follow": 1,
+}
+"""The position of the argument that can be an application's error."""
 
 
 class ArgumentsError(UsageError):
@@ -139,6 +158,72 @@ class QueryParser(GroupedParser):
             elif field.parameter.help and not field.parameter.usage:
                 lines.append(f"{field.label}: {tr(field.parameter.help)}")
         return lines
+
+
+class ParsedCommand(NamedTuple):
+    """A command with its query. ``options`` also has the options that are not fields."""
+
+    name: str
+    query: Query[Result]
+    options: argparse.Namespace
+
+    @property
+    def namespace(self) -> str:
+        """The value of ``-n``, which ``-A`` overrides."""
+        return "" if self.options.all_namespaces else str(self.options.namespace)
+
+    @property
+    def at(self) -> str:
+        return getattr(self.options, "at", "")
+
+    @property
+    def arguments(self) -> str:
+        """The words after the name, without the options that select the cluster."""
+        values = {"--namespace": self.namespace, "--at": self.at}
+        options = [word for option in values.items() if option[1] for word in option]
+        return shlex.join([*query_words(self.query), *options])
+
+    def sets_only(self, *names: str) -> bool:
+        """Return whether all but these fields have their defaults. ``namespace`` stands for ``-n``."""
+        given = {field.name for field in given_fields(self.query)}
+        given |= {
+            name for name in ("namespace", "at", "large", "output_format") if getattr(self.options, name, "")
+        }
+        return given <= set(names)
+
+
+class CommandLineParser(QueryParser):
+    """The parser of a command with all its options, in a shell and after ``:``."""
+
+    def __init__(self, name: str) -> None:
+        query_type = load_query(QUERIES[name])
+        # argparse makes a formatter for each option, and one without a width looks up that of the terminal.
+        super().__init__(
+            f"ko-tui {name}", query_type, usage="", formatter_class=partial(HelpFormatter, width=80)
+        )
+        self.name = name
+        add_global_options(self, [*optional_options(query_type.cluster_options), *COMMON_OPTIONS])
+
+    def parse_command(
+        self, before: Sequence[str], after: Sequence[str], frontend: Frontend | None = None
+    ) -> ParsedCommand:
+        """Return the command for the words before and after its name. Raises KoError, mostly ArgumentsError."""
+        if self.name in TOOLS:
+            return ParsedCommand(self.name, RunTool((self.name, *after)), self.parse_args(before))
+        words = self.query_type.rewrite_args(self._join_error(list(after)), frontend or Frontend())
+        return ParsedCommand(self.name, *self.parse_query([*before, *words]))
+
+    def _join_error(self, words: list[str]) -> list[str]:
+        """Return the words with an application's error as one, if it was pasted without quotes."""
+        if self.name not in _DESTINATION_AT or len(words) < 3:
+            return words
+        from ko_tui.backend.model.names.syntax import is_unquoted_error  # --help does without it
+
+        start = (find_command(words) or 0) + _DESTINATION_AT[self.name]
+        message = list(takewhile(lambda word: word.partition("=")[0] not in self.flags, words[start:]))
+        if is_unquoted_error(message):
+            words[start : start + len(message)] = [" ".join(message)]
+        return words
 
 
 def _settings(field: QueryField) -> dict[str, Any]:

@@ -42,7 +42,7 @@ def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
             (lambda *_: True) if getattr(args, "large", False) else confirm_large_read
         )
         if getattr(args, "at", ""):
-            from ko_tui.cli.past import open_past  # loads the readers of database logs
+            from ko_tui.past import open_past  # loads the readers of database logs
 
             with closing(open_past(cluster, args.at, frontend)) as past:
                 yield past

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
-from functools import partial
 from shutil import get_terminal_size
 from typing import Any
 
@@ -14,21 +13,20 @@ from ko_tui.backend.commands.ko.tools.query import RunTool
 from ko_tui.backend.commands.query import Query, Result
 from ko_tui.backend.commands.query_fields import QueryField, query_fields
 from ko_tui.cli.frontend import MessageFrontend
-from ko_tui.cli.global_options import (
-    COMMON_OPTIONS,
+from ko_tui.cli.help import example_lines
+from ko_tui.cli.tool_help import tool_help
+from ko_tui.errors import KoError
+from ko_tui.global_options import (
     NAMESPACE_OPTIONS,
+    add_global_options,
     default_args,
     optional_options,
     peek_option,
 )
-from ko_tui.cli.help import example_lines
-from ko_tui.cli.parser import add_global_options
-from ko_tui.cli.tool_help import tool_help
-from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES
 from ko_tui.query_loader import load_query
-from ko_tui.query_parser import ArgumentsError, QueryParser
+from ko_tui.query_parser import ArgumentsError, CommandLineParser, QueryParser
 from ko_tui.render.help_formatter import HelpFormatter, fold_help
 from ko_tui.util.regex import regex
 from ko_tui.util.suggestions import did_you_mean
@@ -37,23 +35,12 @@ _HELP = {"--help", "-h"}
 _SENTENCE_END = regex(r"(?<=\.) |(?<=。)")
 
 
-class CommandParser(QueryParser):
+class CommandParser(CommandLineParser):
     """The parser of ``ko-tui NAME``. Its help starts with examples, and has only the command's own options."""
 
-    def __init__(self, name: str) -> None:
-        query_type = load_query(QUERIES[name])
-        # argparse makes a formatter for each option, and one without a width looks up that of the terminal.
-        super().__init__(
-            f"ko-tui {name}", query_type, usage="", formatter_class=partial(HelpFormatter, width=80)
-        )
-        self._name = name
-        add_global_options(self, [*optional_options(query_type.cluster_options), *COMMON_OPTIONS])
-
     def format_help(self) -> str:
-        examples = "\n  ".join([tr("examples:"), *example_lines(self._name)])
-        body = (
-            tool_help(self._name) if self._name in TOOLS else help_parser(self._name).format_help().rstrip()
-        )
+        examples = "\n  ".join([tr("examples:"), *example_lines(self.name)])
+        body = tool_help(self.name) if self.name in TOOLS else help_parser(self.name).format_help().rstrip()
         return f"{examples}\n\n{body}\n\n{tr('Options of all commands, such as --context: ko-tui options')}\n"
 
 
@@ -97,8 +84,8 @@ def parse_command(
     try:
         if name in TOOLS:
             return RunTool((name, *after)), _parse_tool_options(name, before, after)
-        parser = CommandParser(name)
-        return parser.parse_query([*before, *parser.query_type.rewrite_args(after, MessageFrontend())])
+        command = CommandParser(name).parse_command(before, after, MessageFrontend())
+        return command.query, command.options
     except ArgumentsError as error:
         hint = tr("  See {program} --help.", program=f"ko-tui {name}")
         example = tr("Example: {line}", line=f"ko-tui {name} {next(iter(QUERIES[name].examples))}".rstrip())

@@ -9,14 +9,14 @@ from itertools import pairwise
 from ko_tui.backend.access.cluster.components import COMPONENT_NAMES, COMPONENT_WORKLOADS
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.model.names.syntax import is_name, is_url, kind_of
-from ko_tui.cli.global_options import (
+from ko_tui.cli.suggested_lines import cluster_line, command_line, object_line, split_word
+from ko_tui.global_options import (
     COMMON_OPTIONS,
     NAMESPACE_OPTIONS,
     peek_option,
     select_options,
     without_options,
 )
-from ko_tui.cli.suggested_lines import cluster_line, command_line, object_line, split_word
 from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES
 from ko_tui.util.regex import regex

@@ -15,9 +15,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from ko_tui.cli.crash import report_crash
-from ko_tui.cli.global_options import default_args, find_command, peek_option
 from ko_tui.cli.messages import detail, note, report
 from ko_tui.errors import KoError, UsageError
+from ko_tui.global_options import default_args, find_command, peek_option
 from ko_tui.i18n import pick_language, set_language, tr
 from ko_tui.queries import QUERIES
 

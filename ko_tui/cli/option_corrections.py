@@ -7,8 +7,8 @@ from collections.abc import Collection, Sequence
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.model.names.syntax import kind_of
 from ko_tui.backend.paths.trace.request import SETTINGS
-from ko_tui.cli.global_options import find_command
 from ko_tui.errors import KoError
+from ko_tui.global_options import find_command
 from ko_tui.query_parser import QueryParser
 
 _CONNECTION_ROLES = {

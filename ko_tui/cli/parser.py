@@ -3,22 +3,15 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from ko_tui import __version__
-from ko_tui.cli.global_options import SCREEN_OPTIONS, GlobalOption
 from ko_tui.cli.help import overview
+from ko_tui.global_options import SCREEN_OPTIONS, add_global_options
 from ko_tui.i18n import tr
 from ko_tui.render.help_formatter import HelpFormatter
 from ko_tui.util.arguments import GroupedParser
-
-
-def add_global_options(parser: GroupedParser, options: Iterable[GlobalOption]) -> None:
-    """Add options to a parser, each under its heading. A command keeps its own flags, such as ``tcpdump -A``."""
-    for option in options:
-        flags = [flag for flag in option.flags if flag not in parser.flags]
-        parser.group(option.group).add_argument(*flags, help=str(tr(option.help)), **option.settings())
 
 
 def screen_parser(**settings: Any) -> GroupedParser:

@@ -12,11 +12,11 @@ from ko_tui.backend.access.source import PodRef, SourceInfo
 from ko_tui.backend.commands.query import Query, Result, check_query
 from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.frontend import TerminalFrontend
-from ko_tui.cli.global_options import peek_option
 from ko_tui.cli.messages import note
 from ko_tui.cli.signals import handle_signals
 from ko_tui.cli.suggested_lines import corrected_line
 from ko_tui.errors import KoError, PolicyRefusal
+from ko_tui.global_options import peek_option
 from ko_tui.i18n import ENGLISH, current_language, set_language, tr
 from ko_tui.queries import QUERIES
 from ko_tui.render.formats import structured_text

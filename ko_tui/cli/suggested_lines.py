@@ -7,14 +7,14 @@ from collections.abc import Sequence
 
 from ko_tui.backend.model.names.syntax import WORKLOADS, describing_command, kind_of
 from ko_tui.cli.command_parser import CommandParser
-from ko_tui.cli.global_options import (
+from ko_tui.cli.option_corrections import accepted_args
+from ko_tui.global_options import (
     COMMON_OPTIONS,
     NAMESPACE_OPTIONS,
     find_command,
     select_options,
     without_options,
 )
-from ko_tui.cli.option_corrections import accepted_args
 from ko_tui.queries import QUERIES
 
 _LISTS = {

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.map.entry import MapEntry, distinct_problems, is_serious
+from ko_tui.backend.model.finding import Severity
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
@@ -142,5 +143,5 @@ def _entry_line(node: _TreeNode) -> Line:
 
 def _problem_lines(node: _TreeNode) -> Iterator[Line]:
     for problem in node.entry.problems:
-        glyph, tone = (glyphs().bad, "bad") if is_serious(problem) else sign(problem.severity)
+        glyph, tone = sign(Severity.CRITICAL if is_serious(problem) else problem.severity)
         yield [(node.problem_indent, "dim"), (f"{glyph} {visible(problem.title)}", tone)]

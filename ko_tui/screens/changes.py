@@ -12,12 +12,13 @@ from ko_tui.backend.commands.changes.effect import change_effect
 from ko_tui.backend.commands.changes.query import Changes, ChangesResult
 from ko_tui.backend.commands.query import to_json
 from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.query_parser import CommandLineParser
 from ko_tui.render.changes import detail_lines, effect_lines
 from ko_tui.render.columns import Column
 from ko_tui.render.database_log import log_caveats, moment_text
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.frame.demo_guide import note_results
-from ko_tui.screens.frame.prompt.command_words import read_words, split_filter
+from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.screens.frame.timeline import TimeLine
@@ -100,14 +101,14 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
 
     def apply_args(self, args: str) -> None:
         """Show what ``ko-tui changes ARGS`` lists. Text after a slash is a filter."""
-        given = read_words("changes", args)
-        subject, text = split_filter(given.rest)
+        words, text = split_filter(args)
+        given = CommandLineParser("changes").parse_command([], split_words(words)).options
         previous_args = self._args()
-        self.subject = subject
-        self.since = given.value("--since")
-        self.namespace = given.value("-n")
-        self.shows_pods = "--all" in given.options
-        if "--effects" in given.options:
+        self.subject = given.object
+        self.since = given.since
+        self.namespace = given.namespace
+        self.shows_pods = given.all
+        if given.effects:
             self.pane.display = True
         self.filter_changed(text)
         if self._args() != previous_args:

@@ -77,6 +77,8 @@ def read_filter(text: str) -> Filter:
     words = text[1:] if inverted else text
     literal = not words.startswith(REGEX_SIGN)
     words = words.removeprefix(REGEX_SIGN)
+    if literal and words.count("…") in (1, 2):  # a name as a table shortens it
+        return Filter(text, inverted, ".*".join(map(re.escape, words.strip("…").split("…"))), literal=False)
     problem = ""
     if not literal:
         try:

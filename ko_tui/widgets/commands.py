@@ -122,11 +122,11 @@ SCREEN_MODES: tuple[ScreenMode, ...] = (
         "trace", "3", N_("Trace"), N_("where a packet goes, and why"), ("trace", "t"), _TRACE, "trace"
     ),
     ScreenMode(
-        "pipeline",
+        "flows",
         "4",
         N_("Flows"),
         N_("switches, routers, their tables and flows"),
-        ("lflow", "pipeline", "flows"),
+        ("flows", "lflow", "pipeline"),
         "[DATAPATH [STAGE]] [/FILTER]",
         "datapath",
     ),

@@ -82,10 +82,16 @@ class FieldInput(LineInput):
         return super().focus(scroll_visible)
 
     def check_consume_key(self, key: str, character: str | None) -> bool:
-        return super().check_consume_key(key, character) and not (self.idle and key in SCREEN_KEYS)
+        return super().check_consume_key(key, character) and not self._is_command(key)
+
+    def _is_command(self, key: str) -> bool:
+        """Return whether a key is for the screen. Only a URL or a pasted message can contain a question mark."""
+        if self.idle:
+            return key in SCREEN_KEYS
+        return key == "question_mark" and "://" not in self.value and ": " not in self.value
 
     def on_key(self, event: Key) -> None:
-        if self.idle and event.key in SCREEN_KEYS:
+        if self._is_command(event.key):
             event.prevent_default()
         elif event.key not in ("enter", "escape"):
             self.idle = False

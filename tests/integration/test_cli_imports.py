@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.cli.global_options import default_args
 from ko_tui.cli.parser import parse_screen_args
+from ko_tui.global_options import default_args
 
 PROGRAM = """
 import json, sys

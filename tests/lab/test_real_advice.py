@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import time
 from collections.abc import Iterator, Sequence
@@ -67,11 +68,11 @@ def finding_about(lab: ControllerLab, owners: Sequence[str]) -> Finding:
 
 def follow(lab: ControllerLab, advice: str) -> None:
     """Run the commands with which some advice ends."""
-    commands = advice[advice.index("kubectl ") :].replace("$(date +%s)", str(time.time()))
+    commands = re.search("(kubectl|ko-tui) .*", advice)[0].replace("$(date +%s)", str(time.time()))
     commands = commands.replace(f" --kubeconfig {lab.kubeconfig}", "")
     for words in map(shlex.split, commands.split(" && ")):
-        if words[1] == "ko":
-            lab.cluster.nbctl(*words[3:])
+        if words[0] == "ko-tui":
+            lab.cluster.nbctl(*words[words.index("nbctl") + 1 :])
         else:
             result = lab.kubectl(*words[1:])
             assert result.returncode == 0, result.stdout

@@ -47,8 +47,8 @@ def only_finding(lab: ControllerLab) -> Finding:
 
 def follow(lab: ControllerLab, command: str) -> None:
     words = shlex.split(command)
-    if words[1] == "ko":
-        lab.cluster.nbctl(*words[3:])
+    if words[0] == "ko-tui":
+        lab.cluster.nbctl(*words[words.index("nbctl") + 1 :])
     else:
         assert lab.kubectl(*words[1:]).returncode == 0
 

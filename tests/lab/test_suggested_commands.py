@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster.tool_calls import TOOLS, prepare_call
 from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
@@ -83,8 +84,8 @@ def test_advice_for_an_example(
     with CommandRunner(cluster.session, tmp_path) as runner:
         left = runner.run_all(text for text in advice if text not in usual_advice)
     for words in left:
-        if words[1] == "ko" and words[2] in NODE_TOOLS and {"set", "remove"}.isdisjoint(words):
-            assert line(running_lab, *words[2:]).status == 0, words
+        if words[1] in NODE_TOOLS:
+            assert line(running_lab, *words[1:]).status == 0, words
         else:
             print("Not run:", shlex.join(words))
 
@@ -110,16 +111,21 @@ def template_commands() -> list[str]:
         for template in english_templates()
     )
     commands = (words for text in texts for words in commands_in(text))
-    return sorted({shlex.join(words) for words in commands if len(words) > 2 + (words[1] == "ko")})
+    return sorted({shlex.join(words) for words in commands if len(words) > 2})
 
 
 @pytest.mark.parametrize("command", template_commands())
 def test_command_in_a_text_parses(command: str, tmp_path: Path) -> None:
     words = shlex.split(command)
-    if words[0] == "kubectl" and words[1] != "ko":
+    if words[0] == "kubectl":
         run(*words[:2], "--help=true", *words[2:])
     elif "--help" not in words:
         name, arguments, _ = parse(words)
+        if name in TOOLS:  # the guard allows it as it is advised
+            prepare_call(
+                [name, *(word.replace("NODE", "node") for word in arguments)],
+                "allow-write" if "--allow-write" in words else "read-only",
+            )
         if name in ("nbctl", "sbctl"):  # they parse a command before they connect
             result = run(f"ovn-{name}", f"--db=unix:{tmp_path}/none", *arguments, check=False)
             assert "database connection failed" in result.stderr or 'unknown table "x"' in result.stderr

@@ -18,21 +18,20 @@ from unittest.mock import AsyncMock
 import msgspec
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.query import Live, Query, Result
 from ko_tui.backend.model.unread import read_or
 from ko_tui.cli.command_parser import parse_command
-from ko_tui.cli.global_options import find_command
+from ko_tui.global_options import find_command
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.queries import QUERIES
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import run
 
 _VERBS = "annotate|auth|config|delete|describe|edit|exec|get|label|logs|patch|rollout|scale"
-_START = re.compile(
-    rf"\b(?:(?:ko-tui|kubectl ko) (?:--allow-write )?(?:{'|'.join(QUERIES)})|kubectl (?:{_VERBS}))(?![\w-])"
-)
+_START = re.compile(rf"\b(?:ko-tui (?:--allow-write )?(?:{'|'.join(QUERIES)})|kubectl (?:{_VERBS}))(?![\w-])")
 # A command ends with its clause, at a pipe, or at a word of the sentence around it.
 _PROSE = (
     "and|can|counts|creates|does|for|from|includes|lists|may|names|on|or|"
@@ -43,7 +42,7 @@ _PLACEHOLDER = re.compile(r"\b(?:ADDRESS|CHASSIS|DESTINATION|FILE|N|NAME|NODE|PO
 
 
 def commands_in(advice: str) -> Iterator[list[str]]:
-    """Yield the words of each command of ko-tui, kubectl or kubectl ko in an English text."""
+    """Yield the words of each command of ko-tui or kubectl in an English text."""
     for start in _START.finditer(advice):
         arguments = _ARGUMENTS.match(advice, start.end())
         assert arguments
@@ -51,8 +50,8 @@ def commands_in(advice: str) -> Iterator[list[str]]:
 
 
 def parse(words: list[str]) -> tuple[str, list[str], Query[Result]]:
-    """Return the name, the arguments and the query of a command of ko-tui, which also has those of kubectl ko."""
-    words = ["--allow-write", *words[2:]] if words[1] == "ko" else words[1:]
+    """Return the name, the arguments and the query of a command of ko-tui."""
+    words = words[1:]
     position = find_command(words) or 0
     name, *arguments = words[position:]
     return name, arguments, parse_command(name, words[:position], arguments)[0]
@@ -76,11 +75,12 @@ class CommandRunner(ExitStack):
     def _run(self, words: list[str]) -> bool:
         if _PLACEHOLDER.search(" ".join(words)) or words[1] == "exec":
             return False
-        if words[0] == "kubectl" and words[1] != "ko":
+        if words[0] == "kubectl":
             self._kubectl(words)
             return True
         name, rest, query = parse(words)
         if name in ("nbctl", "sbctl"):
+            query.validate(SessionOptions(mode="allow-write" if "--allow-write" in words else "read-only"))
             self._database_tool(name[:2], rest)
         elif (
             "--allow-write" in words

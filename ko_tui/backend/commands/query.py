@@ -53,7 +53,7 @@ import io
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TextIO, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, Self, TextIO, TypeVar
 
 from msgspec import UNSET, Struct, to_builtins
 from msgspec.structs import replace
@@ -187,9 +187,6 @@ class Frontend:
 
     def update(self, result: Result) -> None:
         """Show a result as :meth:`emit` does, but on a terminal in place of the last one."""
-
-    def preview(self, part: object) -> None:
-        """Show a finished part of the result while the query runs. Only screens do."""
 
     def clear(self) -> None:
         """Clear the terminal, as :meth:`update` does first."""
@@ -360,6 +357,10 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
         """Return whether a cluster must be opened. If not, :meth:`execute_offline` runs instead of :meth:`execute`."""
         return True
 
+    def with_whole_names(self, cluster: Cluster) -> Self:
+        """Return the query with whole names in place of those that a screen shortens. Raises UsageError."""
+        return self
+
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> R_co:
         """Do the work. Pass ``cancel`` to every call that takes one: a thread cannot be killed."""
         raise NotImplementedError
@@ -385,7 +386,9 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
         if cluster is None:
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
         with fresh_facts() if self.observes_changes else question(), collecting_crashes() as crashes:
-            result = self.execute(cluster, cancel or Cancel(), frontend or Frontend())
+            result = self.with_whole_names(cluster).execute(
+                cluster, cancel or Cancel(), frontend or Frontend()
+            )
             if self.judges_network and not self.observes_changes:
                 result = _with_doubts(result, cluster, frontend or Frontend())
         result = _with_file_warnings(result, cluster.info)

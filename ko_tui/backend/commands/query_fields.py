@@ -56,6 +56,23 @@ def query_fields(query: type[Query[Result]]) -> tuple[QueryField, ...]:
     return tuple(fields)
 
 
+def given_fields(query: Query[Result]) -> list[QueryField]:
+    """Return the fields of a query that differ from their defaults."""
+    return [field for field in query_fields(type(query)) if getattr(query, field.name) != field.default]
+
+
+def query_words(query: Query[Result], without: str = "") -> list[str]:
+    """Return the arguments and options that give a query, except the field ``without``."""
+    words: list[str] = []
+    for field in given_fields(query):
+        value = getattr(query, field.name)
+        if field.name == without:
+            continue
+        for item in value if field.repeated else [value]:
+            words += field.flags[:1] if field.value_type is bool else [*field.flags[:1], str(item)]
+    return [*words, "-o", query.output_format] if query.output_format else words
+
+
 def _value_type(annotation: Any) -> tuple[type, tuple[str, ...]]:
     """Return the type of a value, and its choices if it is a Literal."""
     if get_origin(annotation) is Literal:

@@ -27,6 +27,8 @@ class NodeLimit:
     A saved cluster has no limit, since nothing runs on its nodes.
     """
 
+    command = "ko-tui reach --all-nodes"  # the same question without the limit
+
     def __init__(self, cluster: Cluster, most: int | None = MAX_NODES) -> None:
         self._cluster = cluster
         self._most = most if cluster.live else None
@@ -91,7 +93,7 @@ class NodeLimit:
         facts = {"left": len(nodes), "total": len(self._offered), "nodes": nodes}
         title = tr("Open vSwitch was not queried on {left:,} of {total:,} nodes.", **facts)
         effect = tr("A stopped daemon or an interface that is down there does not show in the result.")
-        advice = tr("To query every node: ko-tui reach --all-nodes")
+        advice = tr("To query every node: {command}", command=self.command)
         return [Finding(Severity.SKIPPED, "nodes.left_out", title, "", effect, advice, facts=facts)]
 
     @property

@@ -12,6 +12,7 @@ from typing import ClassVar, Literal, Self
 from msgspec.structs import asdict
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.guard.check import check
 from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
 from ko_tui.backend.model.database_log.log import read_database_log
@@ -171,7 +172,8 @@ def describe_values(row: str, column: str, expected: str, actual: str) -> str:
 
 def nbctl_command(*arguments: str) -> str:
     """Return the shell command that runs ovn-nbctl."""
-    return shlex.join(["kubectl", "ko", "nbctl", *arguments])
+    access = [] if check("ovn-nbctl", arguments).allowed else ["--allow-write"]
+    return shlex.join(["ko-tui", *access, "nbctl", *arguments])
 
 
 def last_change(*items: HasMetadata | None) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 
+from ko_tui.backend.commands.explain.destinations import DESTINATION
 from ko_tui.backend.commands.explain.openflow import (
     ExplainedDatapathDump,
     ExplainedDump,
@@ -57,6 +58,10 @@ def skipped_notes(result: ExplainResult) -> list[str]:
 
 def section_lines(result: ExplainResult, width: int, *, everything: bool = False) -> Iterator[Line]:
     """Yield each output for ``width`` cells. ``everything`` adds the tables without effect, and their purposes."""
+    for finding in result.findings:
+        if finding.key == DESTINATION:
+            yield from text_lines(finding.title, tone="strong")
+            yield from text_lines(finding.next_step)
     if len(result.sections) == 1:
         yield from _content_lines(result.sections[0], result.objects, width, everything)
         return

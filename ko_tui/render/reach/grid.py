@@ -8,16 +8,20 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
+from msgspec.structs import replace
 from rich.cells import cell_len
 
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, group_names
-from ko_tui.backend.paths.reach.result import ReachState
+from ko_tui.backend.paths.reach.result import Reach, ReachState
 from ko_tui.i18n import N_, english, plural, tr
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, plain, spaced
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.reach.open_ports import open_ports_lines
 from ko_tui.render.reach.sources import reach_lines, state_word
 from ko_tui.util.escaping import visible
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
@@ -35,6 +39,8 @@ _GAP = "  "
 _MAX_NAMED_SOURCES = 3
 _MAX_NAMED_SERVICES = 2
 _MAX_REASONS = 3
+_UNCHECKED = (ReachState.UNKNOWN, ReachState.UNVERIFIED)
+_OWN_SERVICE = regex(r"kube-ovn-(?:cni|controller|monitor|pinger|webhook)|ovn-(?:nb|sb|northd)")
 
 
 def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable[Block]:
@@ -46,12 +52,61 @@ def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable
         return [*reach_lines(result.sources, max_names), *_trace_advice(result, query, page)]
     if query.csv:
         return [Verbatim(grid_csv(result.columns, result.grouping))]
+    lists_all = query.all or query.to or page.options.namespace
+    listed = [column for column in result.columns if lists_all or not _is_routine(column)] or result.columns
     return [
         _grid_summary(result),
-        Unfolded(grid_lines(result.columns, result.grouping, page.width)),
+        Unfolded(grid_lines(listed, result.grouping, page.width)),
+        *_omitted_lines(len(result.columns) - len(listed)),
         *_legend(result),
         *reason_lines(result.columns, None if query.all else _MAX_REASONS),
+        *unchecked_lines(result.columns),
     ]
+
+
+def _is_routine(column: GridColumn) -> bool:
+    """Return whether a Service is one of Kube-OVN's own, and no connection to it fails."""
+    fails = any(reach.state.outcome is Outcome.FAILS for _, reach in column.results.by_state)
+    return bool(_OWN_SERVICE.fullmatch(column.target.service.name)) and not (fails or column.problem)
+
+
+def _omitted_lines(count: int) -> list[Line]:
+    return (
+        [[(tr("Services of Kube-OVN that are not listed: {count} (--all)", count=count), "dim")]]
+        if count
+        else []
+    )
+
+
+def unchecked_lines(columns: Sequence[GridColumn]) -> Iterator[Line]:
+    """Yield the sources that could not be judged, each once with its first reason, grouped by the kind of reason."""
+    masks = [
+        sum(mask for mask, reach in column.results.by_state if reach.state in _UNCHECKED)
+        for column in columns
+    ]
+    groups: dict[str, list[Reach]] = {}
+    seen = 0
+    for column, mask in zip(columns, masks, strict=True):
+        for reach in column.results.only(mask & ~seen):
+            groups.setdefault(reach.key, []).append(reach)
+        seen |= mask
+    for group in groups.values():
+        sources = sum(columns[0].results.roster.bit(reach.source) for reach in group)
+        titles = [column.target.title for column, mask in zip(columns, masks, strict=True) if mask & sources]
+        names = named([reach.source.display_key for reach in group], _MAX_NAMED_SOURCES)
+        yield [
+            state_word(group[0].state),
+            (visible(f"  {names} {glyphs().arrow} {named(titles, _MAX_NAMED_SERVICES)}: "), "name"),
+            (visible(group[0].why), ""),
+        ]
+
+
+def _judged_line(cell: GridCell | None) -> Line:
+    """Return a cell without the sources that were not checked, unless it has no others."""
+    if cell is None:
+        return cell_line(cell)
+    states = tuple(pair for pair in cell.states if pair[0] not in _UNCHECKED)
+    return cell_line(replace(cell, states=states) if any(state.outcome for state, _ in states) else cell)
 
 
 def _legend(result: ReachResult) -> list[Line]:
@@ -73,7 +128,7 @@ def _grid_summary(result: ReachResult) -> Line:
             total=len(result.columns),
         )
     else:
-        text = tr("No problems found") if result.ok else tr("Some results are unknown")
+        text = tr("No problems found") if result.ok else tr("Some connections were not checked")
     return [(text, "strong")]
 
 
@@ -126,11 +181,11 @@ def grid_lines(columns: Sequence[GridColumn], by: Grouping, width: int) -> list[
     cells = [column.cells(by) for column in columns]
     if len(names) <= len(columns):
         first = _table_column(tr("SERVICE"), titles, _label)
-        others = [_table_column(name, [each.get(name) for each in cells], cell_line) for name in names]
+        others = [_table_column(name, [each.get(name) for each in cells], _judged_line) for name in names]
     else:
         first = _table_column(tr(HEADINGS[by]), names, _label)
         others = [
-            _table_column(title, list(map(each.get, names)), cell_line)
+            _table_column(title, list(map(each.get, names)), _judged_line)
             for title, each in zip(titles, cells, strict=True)
         ]
     lines: list[Line] = []
@@ -171,7 +226,9 @@ def reason_lines(columns: Sequence[GridColumn], limit: int | None) -> list[Line]
     counts: Counter[tuple[ReachState, str]] = Counter()
     titles: dict[tuple[ReachState, str], list[str]] = {}
     for column in columns:
-        found = column.results.reasons()
+        found = {
+            reason: count for reason, count in column.results.reasons().items() if reason[0] not in _UNCHECKED
+        }
         if column.problem:
             found[ReachState.UNKNOWN, column.problem] = 1
         counts.update(found)

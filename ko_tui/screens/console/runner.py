@@ -22,7 +22,7 @@ from ko_tui.screens.flows.output_explainer import explain_output
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.confirmation import confirm_change
 from ko_tui.screens.frame.pacing import busy_seconds
-from ko_tui.screens.frame.prompt.command_routes import PROGRAM_PREFIX
+from ko_tui.screens.frame.prompt.words import PROGRAM_PREFIX
 from ko_tui.screens.frame.text import line_count_text
 from ko_tui.util.escaping import visible
 

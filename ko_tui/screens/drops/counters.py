@@ -14,6 +14,7 @@ from ko_tui.backend.commands.drops.details import DropDetails, drop_details, tra
 from ko_tui.backend.commands.drops.query import Drops, DropsResult
 from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.query_parser import CommandLineParser
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, rate_text, top_rule, uncounted_text
 from ko_tui.render.lines import Piece
@@ -21,7 +22,7 @@ from ko_tui.render.sparkline import sparkline
 from ko_tui.screens.frame.age import age_piece, is_old
 from ko_tui.screens.frame.jumps import open_logical_flow
 from ko_tui.screens.frame.links import flow_object
-from ko_tui.screens.frame.prompt.command_words import read_words
+from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.util.escaping import json_text
@@ -113,11 +114,12 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         return sparkline([0.0, *rates], TREND_CELLS) if rates is not None else ""
 
     def apply_args(self, args: str) -> None:
-        """Show what ``ko-tui drops ARGS`` lists. Any other text is a filter."""
-        given = read_words("drops", args)
-        self.shows_routine = "--all" in given.options
+        """Show what ``ko-tui drops ARGS`` lists. Text after a slash is a filter."""
+        words, text = split_filter(args)
+        given = CommandLineParser("drops").parse_command([], split_words(words)).options
+        self.shows_routine = given.all
         self._show_rows()
-        super().apply_args(given.rest)
+        super().apply_args(text)
 
     @property
     def drops(self) -> DropReport | None:

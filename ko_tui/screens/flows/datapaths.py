@@ -17,6 +17,7 @@ from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import FlowSearch
 from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
+from ko_tui.util.short_names import matching_names
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.line_table import LineTable
@@ -38,20 +39,20 @@ LEGEND = {
 class PipelineScreen(TableScreen[DatapathInfo]):
     """Every datapath with its Kubernetes object and its number of flows."""
 
-    mode = "pipeline"
+    mode = "flows"
     enter_hint = N_("open")
     topic = "datapaths"
     activity = N_("listing switches and routers")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
-            "pipeline.openflow",
+            "datapaths.openflow",
             Shortcut.OPENFLOW,
             N_("Show the flows of the nodes"),
             N_("OpenFlow"),
             action="go('openflow')",
         ),
-        object_command("pipeline"),
-        filter_command("pipeline", N_("Filter: a name, or a pod, address or text in the flows")),
+        object_command("datapaths"),
+        filter_command("datapaths", N_("Filter: a name, or a pod, address or text in the flows")),
     )
 
     def __init__(self) -> None:
@@ -142,6 +143,8 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         target, _, text = f" {args}".partition(" /")
         name, _, stage = target.strip().partition(" ")
         text = text.strip()
+        names = matching_names(name, (row.name for row in self.table.rows))
+        name = names[0] if len(names) == 1 else name
         datapath = next((row for row in self.table.rows if name in (row.name, row.uuid)), None)
         if datapath is not None:
             self.navigator.forward_to(FlowsScreen(datapath, stage.strip(), text))

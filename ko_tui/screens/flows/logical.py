@@ -45,7 +45,7 @@ MAX_OWNER_LOOKUPS = 500  # flows of a table whose objects are looked up automati
 class FlowsScreen(BrowserScreen[Twins]):
     """The ``traced`` flows are marked, and the first of them gets the cursor."""
 
-    mode = "pipeline"
+    mode = "flows"
     topic = "flows"
     commands: ClassVar[tuple[Command, ...]] = (
         *BROWSER_COMMANDS,

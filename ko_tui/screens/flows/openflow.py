@@ -7,9 +7,11 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
+from ko_tui.backend.access.source import NODES
 from ko_tui.backend.model.flows.openflow import NodeFlows, dump_flows, southbound_rows
 from ko_tui.backend.model.flows.openflow_tables import busiest_table, openflow_tables, stage_of
 from ko_tui.backend.model.flows.pipeline import RuleTable
+from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.openflow.tables import openflow_table
@@ -85,6 +87,8 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> LoadedDump:
         previous = self.dump
+        if not previous.taken_at:
+            self.node = whole_name(session, NODES, self.node)
         dump = dump_flows(session, self.node, cancel=cancel)
         endpoints: Sequence[Endpoint] = ()
         with suppress(KoError):  # without pods, ports keep OVN's names

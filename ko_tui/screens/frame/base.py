@@ -10,7 +10,7 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.widget import Widget
 
-from ko_tui.errors import UsageError
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.screens.frame.app_commands import AppCommands
@@ -129,18 +129,14 @@ class BaseScreen(ContentScreen):
     def run_line(self, line: str) -> None:
         """Run a line as if it was typed after ``:``."""
         # The first paint must not wait for the backend.
-        from ko_tui.screens.frame.prompt.command_line import run_command, run_word
+        from ko_tui.screens.frame.prompt.command_line import run_typed
 
         typed = parse_command(self, line)
         if typed is None:
             return
         try:
-            if typed.command is None:
-                run_word(self, typed.name, typed.line)
-            else:
-                self.ko.command_history.add(typed.line)
-                run_command(self, typed.node, typed.command, typed.name, typed.args)
-        except UsageError as error:
+            run_typed(self, typed)
+        except KoError as error:
             self.notices.show_error(error)
 
     async def action_back(self) -> None:

@@ -53,7 +53,9 @@ def open_traced_flows(screen: BaseScreen, selected: ExplainedStage, stages: Sequ
     def show(datapaths: Sequence[DatapathInfo]) -> None:
         for datapath in datapaths:
             if selected.datapath in (datapath.name, datapath.uuid):
-                screen.app.push_screen(make_screen("flows", datapath, selected.stage.name, traced=traced))
+                screen.app.push_screen(
+                    make_screen("logical flows", datapath, selected.stage.name, traced=traced)
+                )
                 return
         screen.notices.warn(tr("The datapath of this flow is not known."))
 
@@ -71,7 +73,7 @@ def open_logical_flow(screen: BaseScreen, match: str, stage: str, uuid: str) -> 
 
     def visit(datapath: str) -> None:
         if datapath:
-            screen.navigator.begin_visit("pipeline", f"{datapath} {stage} /{uuid}")
+            screen.navigator.begin_visit("flows", f"{datapath} {stage} /{uuid}")
         else:
             screen.notices.warn(tr("The datapath of this flow is not known."))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ko_tui.i18n import tr
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.frame.dialogs import Choice
+from ko_tui.screens.registry import make_screen
 
 
 class Navigator:
@@ -61,6 +62,14 @@ class Navigator:
         visit = self._screen.ko.key_order.holding(self.visit(mode, args))
         self._screen.app.run_worker(visit, group="visit", exit_on_error=False)
 
+    def open_above(self, mode: str, args: str) -> None:
+        """Open the first screen of a mode above this screen, so that Esc returns here even within that mode."""
+        target = make_screen(mode)
+        self._screen.app.push_screen(target)
+        if isinstance(target, ContentScreen):
+            target.transient = True
+            target.call_later(target.apply_args, args)
+
     def forward_to(self, target: ContentScreen) -> None:
         """Open the screen that a command's arguments select. Esc returns from it to where the command was typed."""
         screen = self._screen
@@ -77,7 +86,9 @@ class Navigator:
         app = screen.app
         if screen.stop_long_tasks():
             return
-        if screen.back_clears_filter() or (screen.filter_text() and not screen.came_from):
+        if screen.back_clears_filter() or (
+            screen.filter_text() and not (screen.came_from or screen.transient)
+        ):
             screen.filter_changed("")
         elif screen.came_from:
             mode = screen.came_from

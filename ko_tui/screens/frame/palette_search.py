@@ -48,7 +48,7 @@ class ObjectSearch(Provider):
         # If the query matches a command, the user probably wants that.
         if not is_command:
             title = Content(tr("Search all flows for {text}", text=query))
-            yield Hit(0.01, title, partial(screen.navigator.begin_visit, "pipeline", f"/{query}"))
+            yield Hit(0.01, title, partial(screen.navigator.begin_visit, "flows", f"/{query}"))
 
 
 def _matching_terms(query: str) -> list[str]:

@@ -14,25 +14,20 @@ if TYPE_CHECKING:
 
 
 class TaskFrontend(Frontend):
-    """Collects the ``notes`` of a query, and sends its previews to ``on_progress`` of the task with ``cancel``."""
+    """Collects the ``notes`` of a query."""
 
-    def __init__(self, screen: WorkerScreen, cancel: Cancel) -> None:
+    def __init__(self) -> None:
         self.notes: list[str] = []
-        self._screen = screen
-        self._cancel = cancel
 
     def note(self, text: str) -> None:
         self.notes.append(text)
-
-    def preview(self, part: object) -> None:
-        self._screen.report_progress(self._cancel, part)
 
 
 def run_query(
     screen: WorkerScreen, query: Query[R], session: Cluster, cancel: Cancel, *, shows_notes: bool = True
 ) -> R:
     """Return the result of a query, in the thread of a task. Its doubts and notes go to the banner. Raises KoError."""
-    frontend = TaskFrontend(screen, cancel)
+    frontend = TaskFrontend()
     result = query.run(session, cancel, frontend)
     doubts = [finding.title for finding in doubts_among(result.findings)]
     screen.report_caveats(cancel, [*doubts, *frontend.notes] if shows_notes else doubts)

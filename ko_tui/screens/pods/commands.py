@@ -88,7 +88,7 @@ class EndpointCommands:
     async def action_logical(self) -> None:
         """Open the flows in the endpoint's switch; for a Service, the switches and routers that have some."""
         if (endpoint := self._endpoint_with_flows()) is not None:
-            await self._navigator.visit("pipeline", f"{endpoint.switch} /{endpoint.key}".strip())
+            await self._navigator.visit("flows", f"{endpoint.switch} /{endpoint.key}".strip())
 
     async def action_openflow(self) -> None:
         endpoint = self._endpoint_with_flows()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
@@ -9,9 +10,11 @@ from msgspec.structs import replace
 from textual.widget import Widget
 
 from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.query_fields import query_words
 from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.paths.reach.openings import Opening, OpenPorts
 from ko_tui.i18n import N_, tr
+from ko_tui.query_parser import CommandLineParser
 from ko_tui.render.columns import Column
 from ko_tui.render.reach.open_ports import (
     open_ports_scope,
@@ -33,7 +36,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.paths.trace.request import TraceRequest
-    from ko_tui.screens.frame.prompt.command_words import GivenWords
 
 
 class OpenPortsScreen(TableScreen[Opening]):
@@ -49,7 +51,7 @@ class OpenPortsScreen(TableScreen[Opening]):
     activity = N_("evaluating the flows")
     commands: ClassVar[tuple[Command, ...]] = (filter_command("reach"),)
 
-    def __init__(self, request: TraceRequest | None, given: GivenWords) -> None:
+    def __init__(self, request: TraceRequest | None, given: ReachQuery) -> None:
         super().__init__()
         self.request = request
         self.given = given
@@ -69,17 +71,13 @@ class OpenPortsScreen(TableScreen[Opening]):
         yield ListPanel(table, title=tr("Open ports"))
 
     def _peers(self, row: Opening) -> str:
-        return (
-            peers_text(row.peers, len(row.peers)) if "--all" in self.given.options else peers_text(row.peers)
-        )
+        return peers_text(row.peers, len(row.peers)) if self.given.all else peers_text(row.peers)
 
     def crumbs(self) -> Sequence[str]:
-        return (str(self.given),)
+        return (shlex.join(query_words(self.given)),)
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> OpenPorts | None:
-        query = ReachQuery(
-            request=self.request, sources=self.given.value("--from"), namespace=self.given.value("-n")
-        )
+        query = replace(self.given, request=self.request)
         return run_query(self, query, session, cancel).open if query.subject(session, Frontend()) else None
 
     def show_result(self, result: OpenPorts | None) -> None:
@@ -96,14 +94,17 @@ class OpenPortsScreen(TableScreen[Opening]):
         if self.is_active and self.request:
             self.app.switch_screen(make_screen("reached", self.request, given=self.given))
         elif self.is_active:
-            self.run_line(f"reach {self.given} --by pod")
+            command = CommandLineParser("reach").parse_command(
+                ["-n", self.given.namespace or ""], query_words(self.given)
+            )
+            self.app.switch_screen(make_screen("output", self.mode, command))
 
     def show_details(self) -> None:
         row = self.table.current
         self.notices.show((opening_reason(row) if row else "") or self._scope)
 
     def exact_commands(self) -> list[str]:
-        return [f"ko-tui reach {self.given}"]
+        return [shlex.join(["ko-tui", "reach", *query_words(self.given)])]
 
     def open_row(self, row: Opening) -> None:
         if row.example:

@@ -16,7 +16,6 @@ from ko_tui.render.reach.sources import reach_groups, reach_reason, reach_state,
 from ko_tui.screens.frame.age import taken_below
 from ko_tui.screens.frame.jumps import open_trace
 from ko_tui.screens.frame.links import object_of_endpoint
-from ko_tui.screens.frame.prompt.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
@@ -47,7 +46,7 @@ class ReachScreen(TableScreen[list[Reach]]):
         results: list[Reach] | None = None,
         origin: str = "",
         *,
-        given: GivenWords = NO_WORDS,
+        given: ReachQuery | None = None,
         caveats: Sequence[str] = (),
     ) -> None:
         """Trace ``request`` from every source, or show the existing ``results`` of the group ``origin``.
@@ -55,7 +54,7 @@ class ReachScreen(TableScreen[list[Reach]]):
         ``given`` has the options of ``ko-tui reach``.
         """
         super().__init__()
-        self.given = given
+        self.given = given or ReachQuery(namespace="")
         self.request = request
         self._results = results
         self._origin = origin
@@ -95,17 +94,12 @@ class ReachScreen(TableScreen[list[Reach]]):
             super().load(fresh=fresh)
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Reach]:
-        query = ReachQuery(
-            request=self.request,
-            sources=self.given.value("--from"),
-            all_nodes="--all-nodes" in self.given.options,
-            namespace=self.given.value("-n"),
-        )
+        query = replace(self.given, request=self.request)
         return list(run_query(self, query, session, cancel).sources)
 
     def show_result(self, result: list[Reach]) -> None:
         groups = reach_groups(result)
-        lists_all = len(groups) == 1 or "--all" in self.given.options
+        lists_all = len(groups) == 1 or self.given.all
         self.table.show([[source_reach] for source_reach in result] if lists_all else groups)
         self.show_details()
         self.mark_loaded(reach_summary(result, brief=True))

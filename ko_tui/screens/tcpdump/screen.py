@@ -11,16 +11,19 @@ from textual.containers import Grid
 from textual.widget import Widget
 from textual.widgets import Input
 
+from ko_tui.backend.commands.query_fields import given_fields
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.packets.capture import CaptureRequest, capture, check_filter
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.packet import split_port
+from ko_tui.query_parser import CommandLineParser
 from ko_tui.render.ko.tcpdump import packet_details, trace_line
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.form import FormScreen
-from ko_tui.screens.frame.prompt.command_words import read_words
+from ko_tui.screens.frame.prompt.command_routes import qualified
 from ko_tui.screens.frame.prompt.file_names import complete_path, expand_home
+from ko_tui.screens.frame.prompt.words import split_words
 from ko_tui.screens.tcpdump.packet_list import PacketList, highlight_packet
 from ko_tui.util.files import check_free
 from ko_tui.widgets.choice_list import ChoiceList, matches_title
@@ -46,7 +49,7 @@ FIELDS = (  # name, label, hint, default
     ("seconds", N_("Seconds"), "60", "60"),
     ("file", N_("pcap file"), N_("none"), ""),
 )
-FIELDS_BY_OPTION = {"-c": "count", "--seconds": "seconds", "-w": "file"}
+FIELDS_BY_OPTION = {"count": "count", "seconds": "seconds", "write": "file"}
 NOT_LIVE = N_("A capture needs a live cluster, but this is a snapshot.")
 
 
@@ -112,15 +115,16 @@ class TcpdumpScreen(FormScreen):
 
     def apply_args(self, args: str) -> None:
         """Fill in ``ENDPOINT [FILTER]``. With a filter or an option of ``ko-tui tcpdump``, start at once."""
-        given = read_words("tcpdump", args)
-        endpoint, _, expression = given.rest.partition(" ")
-        self.field("endpoint").value = ",".join(filter(None, [endpoint, *given.options.get("--also", ())]))
-        self.field("filter").value = expression.strip("'\"")
-        for option, name in FIELDS_BY_OPTION.items():
-            if option in given.options:
-                self.field(name).value = given.value(option)
-        self.field("count" if expression else "filter").input.focus()
-        if expression or given.options:
+        command = CommandLineParser("tcpdump").parse_command([], split_words(args))
+        given = command.options
+        endpoints = (qualified(name, command.namespace) for name in (given.endpoint, *given.also))
+        self.field("endpoint").value = ",".join(endpoints)
+        self.field("filter").value = " ".join(given.filter)
+        for option in given_fields(command.query):
+            if name := FIELDS_BY_OPTION.get(option.name):
+                self.field(name).value = str(getattr(given, option.name))
+        self.field("count" if given.filter else "filter").input.focus()
+        if not command.sets_only("namespace", "endpoint"):
             self.action_refresh()
 
     def on_input_changed(self, event: Input.Changed) -> None:

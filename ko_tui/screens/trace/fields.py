@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
+from ko_tui.backend.model.names.application_errors import error_target
 from ko_tui.backend.paths.trace.request import (
     SETTINGS,
     TraceRequest,
@@ -69,6 +70,7 @@ def request_of(values: Mapping[str, str], *, namespace: str = "default") -> Trac
     Raises FieldError for a single field, and UsageError for values that contradict each other.
     """
     texts = {spec.name: values.get(spec.name, "").strip() for spec in FIELDS}
+    texts |= values_in_error(texts["destination"])
     if not texts["source"]:
         raise FieldError("source", tr("From is required."), tr("Enter a pod, VM or node."))
     if not texts["destination"]:
@@ -87,6 +89,17 @@ def request_of(values: Mapping[str, str], *, namespace: str = "default") -> Trac
             except UsageError as error:
                 raise FieldError(setting.name, error.what, error.next_step) from None
     return check_request(request)
+
+
+def values_in_error(text: str) -> dict[str, str]:
+    """Return the values of the fields that an application's error gives; none for any other text."""
+    target = error_target(text)
+    if target is None:
+        return {}
+    values = {
+        "destination": target.host if {".", ":"} & set(target.host) else f"{target.protocol}://{target.host}"
+    }
+    return values | ({"protocol": target.protocol, "port": target.port} if target.port else {})
 
 
 def values_of(request: TraceRequest) -> dict[str, str]:

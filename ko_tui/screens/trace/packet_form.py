@@ -11,7 +11,14 @@ from ko_tui.backend.model.names.syntax import is_indirect_name
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.screens.frame.form import FormScreen
-from ko_tui.screens.trace.fields import BY_NAME, ENDPOINT_FIELDS, FIELDS, FieldError, values_of
+from ko_tui.screens.trace.fields import (
+    BY_NAME,
+    ENDPOINT_FIELDS,
+    FIELDS,
+    FieldError,
+    values_in_error,
+    values_of,
+)
 from ko_tui.widgets.form import Field
 
 if TYPE_CHECKING:
@@ -71,8 +78,8 @@ class PacketForm:
         self.focus(self.empty_endpoint() or ("destination" if name == "source" else "port"))
 
     def focus(self, name: str) -> None:
-        """Start editing a field."""
-        self._field(name).input.focus()
+        """Start editing a field. New text replaces its value."""
+        self._field(name).input.focus().select_all()
 
     def empty_endpoint(self) -> str:
         """Return the name of the first of From and To that is empty, or ""."""
@@ -112,6 +119,11 @@ class PacketForm:
     def complete_name(self, name: str) -> None:
         """Replace a partial name in From or To by the full name, if a Service has it or only one endpoint matches."""
         field = self._field(name)
+        if name == "destination" and (values := values_in_error(field.value)):
+            for each, value in values.items():
+                self._field(each).value = value
+            self.keep_port()
+            return
         if name not in ENDPOINT_FIELDS or not field.value or self.is_known(name):
             return
         service = self.find(f"svc/{field.value}") if name == "destination" else None

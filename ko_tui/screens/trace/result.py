@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
@@ -373,7 +374,9 @@ class TraceScreen(VerdictScreen):
 
     def raw_text(self) -> tuple[str, str]:
         datapath = self.stages.rail.datapath
-        return (datapath.text, "openflow") if datapath else super().raw_text()
+        if not datapath:
+            return super().raw_text()
+        return "\n".join([*(shlex.join(run.argv) for run in datapath.commands), datapath.text]), "openflow"
 
     def action_counts(self) -> None:
         self.with_datapath(self.counters.count)
@@ -387,7 +390,8 @@ class TraceScreen(VerdictScreen):
         self._show_counts()
 
     def copy_text(self) -> str:
-        """Return the verdict and the folded rail."""
+        """Return the verdict, the folded rail, and the command of ovn-trace."""
         path = self.stages.rail
         rows = (path_line(path, row, COPY_WIDTH, {}) for row in path.rows(Weight.MINOR))
-        return "\n".join([*export.summary_lines(self.result), *(plain(row).rstrip() for row in rows)]) + "\n"
+        lines = [*export.summary_lines(self.result), *(plain(row).rstrip() for row in rows)]
+        return "\n".join([*lines, shlex.join(self.result.plan.ovn_trace)]) + "\n"

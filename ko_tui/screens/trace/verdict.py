@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -95,7 +96,7 @@ class VerdictScreen(BaseScreen):
                 self._waiting(checked)
 
         def check(session: Cluster, cancel: Cancel) -> TraceResult:
-            frontend = TaskFrontend(self, cancel)
+            frontend = TaskFrontend()
             checked = with_round_trip(session, result, cancel, frontend)
             self.report_caveats(cancel, frontend.notes)
             return checked
@@ -155,7 +156,10 @@ class VerdictScreen(BaseScreen):
         return [*shell_commands(self.result), *notes]
 
     def raw_text(self) -> tuple[str, str]:
-        return "\n".join(part.explained.trace.text for part in self.result.parts), "trace"
+        texts = (
+            f"{shlex.join(part.plan.ovn_trace)}\n{part.explained.trace.text}" for part in self.result.parts
+        )
+        return "\n".join(texts), "trace"
 
 
 def _closest_miss(result: TraceResult, session: Cluster, cancel: Cancel) -> str:

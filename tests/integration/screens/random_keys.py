@@ -70,7 +70,7 @@ def demo() -> Cluster:
 async def session(seed: int, count: int = KEYS) -> None:
     """Run one session. Raises what ended it, and Unexpected for a defect that was shown."""
     chance = random.Random(-seed)
-    app = KoTuiApp(demo, settings=Settings(start=chance.choice(("pods", "status", "trace", "pipeline"))))
+    app = KoTuiApp(demo, settings=Settings(start=chance.choice(("pods", "status", "trace", "flows"))))
     mistakes: list[InternalError] = []
     shown = Notices.show_error
 

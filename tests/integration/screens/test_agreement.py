@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
 import pytest
@@ -54,8 +53,8 @@ async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
         for line in ("reach --from client --to hairpin", "map"):
             await result_of(driven, line)
             await driven.sees(DOUBT)
-            assert json.loads(driven.app.screen.raw_text()[0])["ok"] is None, line
-        assert driven.app.screen.count_text == "state unknown"
+            await result_of(driven, f"{line} --json")
+            assert '"ok": null' in driven.app.screen.save_text(), line
         await driven.traced("default/client default/server tcp 80")
         assert "▷" not in driven.text().splitlines()[2]
         await result_of(driven, "when")

@@ -6,10 +6,11 @@ from tests.integration.screens.conftest import Running, open_demo
 from tests.support.saved import open_model
 
 
-async def test_options_are_honoured_or_refused(running: Running) -> None:
+async def test_options_are_honoured(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.command("changes --json")
-        await driven.sees(":changes does not take --json.")
+        await driven.sees('"schema"')
+        await driven.press("escape")
         assert driven.app.current_mode == "pods"
         await driven.command("pods --problems -n vpc2")
         await driven.until(lambda: [end.key for end in driven.app.screen.table.shown()] == ["vpc2/tenant-b"])

@@ -9,7 +9,6 @@ from textual.events import Paste
 
 from ko_tui.config import Settings
 from ko_tui.errors import UsageError
-from ko_tui.screens.frame.prompt.command_routes import find_route
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.pods.screen import PodsScreen
 from ko_tui.widgets.bars import CrumbBar
@@ -94,21 +93,6 @@ async def test_the_command_line_completes_names_arguments_and_remembers(running:
         assert prompt(driven).field.value == ""
         await driven.press("escape")
         assert [m.sign for m in driven.heard(PromptLine.Closed)][-1] == ":"
-
-
-@pytest.mark.parametrize(
-    ("line", "place"),
-    [
-        ("nbctl --columns=name find Logical_Switch 'name=\"a b\"'", "console"),
-        ("kubectl ko vsctl n show", "console vsctl n show"),
-        ("nb status", "status"),
-        ("sb kick ab12", ""),
-        ("nonsense", ""),
-    ],
-)
-def test_the_words_of_kubectl_ko_have_their_place(line: str, place: str) -> None:
-    mode, words = find_route(line) or ("", "")
-    assert f"{mode} {words}".strip() == (f"console {line}" if place == "console" else place)
 
 
 async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Running) -> None:

@@ -45,7 +45,7 @@ async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running)
             driven.app.screen.filter_changed(name)
             await driven.until(lambda found=found: any(found in flow.match for flow in shown()))
             assert not any("10.16.0.101" in flow.match or "@ovn.sg.sg1" in flow.match for flow in shown())
-        await driven.go(BY_MODE["pipeline"])
+        await driven.go(BY_MODE["flows"])
         await driven.press("slash", *"api", "enter")
         await driven.sees("15 of 268", "3 of 9 datapaths")
 

@@ -109,7 +109,7 @@ async def test_what_is_typed_while_a_trace_runs_is_not_for_its_form(running: Run
 @pytest.mark.sample(every=6)
 @pytest.mark.parametrize(
     ("typed", "mode"),
-    [("\x1b2", "pods"), ("\x1b\x1b4", "pipeline"), ("\x1b:status\r", "status"), ("\x1b1", "status")],
+    [("\x1b2", "pods"), ("\x1b\x1b4", "flows"), ("\x1b:status\r", "status"), ("\x1b1", "status")],
 )
 async def test_escape_and_what_follows_at_once_are_two_keys(running: Running, typed: str, mode: str) -> None:
     """So tmux hands on what is typed within half a second after Esc."""

@@ -14,15 +14,15 @@ from tests.support.saved import open_model
 
 
 @pytest.mark.slow
-@drives("pods.object", "pipeline.object", "nodes.object")
+@drives("pods.object", "datapaths.object", "nodes.object")
 async def test_o_opens_any_object_as_yaml_and_esc_returns(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         for place, row, words in (
             ("pods", "default/client", "kind: Pod"),
             ("pods", "svc/default/web", "kind: Service"),
             ("pods", "kube-ovn-worker", "kind: Node"),
-            ("pipeline", "ovn-default", "kind: Subnet"),
-            ("pipeline", "ovn-cluster", "kind: Vpc"),
+            ("flows", "ovn-default", "kind: Subnet"),
+            ("flows", "ovn-cluster", "kind: Vpc"),
             ("openflow", "kube-ovn-worker2", "kind: Node"),
         ):
             await driven.go(BY_MODE[place])

@@ -24,7 +24,7 @@ async def pipeline(
     running: Running, size: tuple[int, int] = (80, 24), line: str = "", screen: type[Any] = PipelineScreen
 ) -> AsyncIterator[Driven]:
     """The program on the pipeline browser, or further in by a ``:`` line."""
-    async with running(size, open_session=open_model, settings=Settings(start="pipeline")) as driven:
+    async with running(size, open_session=open_model, settings=Settings(start="flows")) as driven:
         if line:
             await driven.command(line)
             await driven.until(lambda: isinstance(driven.app.screen, screen) and driven.app.screen.taken_at)
@@ -58,7 +58,7 @@ async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) 
         assert driven.app.screen.table.cursor == 8, "the line is kept"
 
 
-@drives("pipeline.filter")
+@drives("datapaths.filter")
 async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Running) -> None:
     async with pipeline(running) as driven:
         await driven.press("slash")
@@ -269,7 +269,7 @@ async def test_tables_are_sorted_by_any_column(running: Running) -> None:
 
 
 @pytest.mark.slow
-@drives("go.pipeline")
+@drives("go.flows")
 async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("lflow ovn-default /acl")

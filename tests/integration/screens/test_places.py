@@ -122,7 +122,7 @@ def test_each_shortcut_is_used_and_runs_one_command_per_screen() -> None:
     ("typed", "wanted"),
     [
         ("trace", "go.trace"),
-        ("lf", "go.pipeline"),
+        ("lf", "go.flows"),
         ("networkpolicy", "go.netpol"),
         ("np", "go.netpol"),
         ("services", "go.pods"),

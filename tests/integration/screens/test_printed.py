@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from ko_tui.queries import QUERIES
-from ko_tui.screens.frame.prompt.command_routes import INLINE_COMMANDS, SHELL_COMMANDS, find_route
-from ko_tui.widgets.commands import EVERYWHERE, by_colon
-from tests.integration.screens.conftest import Running
+import re
+
+import pytest
+
+from ko_tui.backend.commands.what_if.ovn_copy import MissingProgramsError
+from ko_tui.screens.frame.notices import Notices
+from tests.integration.screens.conftest import Running, open_demo
+from tests.integration.screens.driving import drives
+from tests.support.folders import ROOT
 from tests.support.saved import open_model
-
-
-def test_every_word_of_the_command_line_can_be_typed() -> None:
-    known = {word for word in QUERIES if by_colon(word, EVERYWHERE) or find_route(word)}
-    assert set(QUERIES) - known - {*INLINE_COMMANDS, *SHELL_COMMANDS} == {"mcp"}
 
 
 async def test_their_lines_are_shown(running: Running) -> None:
@@ -21,3 +21,80 @@ async def test_their_lines_are_shown(running: Running) -> None:
         await driven.press("escape")
         await driven.command("compare default/server")
         await driven.sees(":compare works on this view: trace result")
+
+
+README_LINES = re.findall(r"(?m)^(?:\$ )?ko-tui +[^ #].*", (ROOT / "README.md").read_text())
+ERROR = "dial tcp 10.16.0.20:80: i/o timeout"
+
+
+async def test_every_command_of_the_readme(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
+    """fix and what-if run up to the start of ovn-northd; tests/lab/ovn_tools has the rest."""
+    monkeypatch.chdir(ROOT)
+    monkeypatch.setattr("ko_tui.backend.commands.what_if.ovn_copy._PROGRAMS", ["missing-northd"])
+    monkeypatch.setattr(Notices, "show_error", lambda _, error: pytest.fail(str(error)))
+    assert len(README_LINES) > 10
+    async with running(open_session=open_demo) as driven:
+        for line in README_LINES:
+            await driven.press("question_mark")
+            before = driven.app.screen
+            await driven.press("colon")
+            before.prompt.field.put(line)
+            await driven.press("enter")
+            await driven.until(
+                lambda old=before: driven.app.screen is not old and driven.app.screen.load_started, line
+            )
+            await driven.settled()
+            if error := driven.app.screen.error_banner.error:
+                assert isinstance(error, MissingProgramsError), line
+                assert "--pod" not in error.next_step
+            else:
+                await driven.until(lambda: driven.app.screen.save_text().strip(), line)
+
+
+@drives("output.object")
+async def test_enter_opens_what_a_line_names_and_escape_returns(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.command("whois 10.16.0.20")
+        await driven.sees("prod/api-6b9f7")
+        output = driven.app.screen
+        await driven.press("o")
+        await driven.sees("kind: Pod")
+        await driven.press("escape", "down", "enter")
+        await driven.sees("Choose an object")
+        await driven.press("G", "enter")
+        await driven.sees("api-6b9f7")
+        assert "kube-ovn-worker2" in driven.app.screen.filter_text()
+        await driven.press("escape", "escape")
+        await driven.until(lambda: driven.app.screen is output)
+
+
+async def test_an_error_leads_to_the_command_for_its_destination(running: Running) -> None:
+    async with running((120, 24), open_session=open_model) as driven:
+        await driven.command(ERROR)
+        await driven.sees("10.16.0.20 is prod/api-6b9f7", " :reach prod/api-6b9f7 tcp 80")
+        await driven.press("down", "enter")
+        assert driven.app.screen.prompt.field.value == "reach prod/api-6b9f7 tcp 80"
+
+
+async def test_the_form_has_help_and_replaces_an_abandoned_value(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.command("trace from default/server")
+        await driven.until(lambda: getattr(driven.app.screen, "focused_field", "") == "destination")
+        form = driven.app.screen
+        await driven.press("x", "question_mark")
+        await driven.sees("Keys and commands")
+        await driven.press("escape", "escape")
+        await driven.command("trace from default/server")
+        await driven.until(lambda: driven.app.screen is form)
+        await driven.type("api")
+        await driven.until(lambda: form.field("destination").value == "api")
+        form.field("destination").value = ERROR
+        await driven.press("enter")
+        await driven.until(lambda: hasattr(driven.app.screen, "result"))
+        trace = driven.app.screen
+        assert (trace.result.plan.destination.key, trace.result.plan.packet.dst_port) == (
+            "prod/api-6b9f7",
+            80,
+        )
+        assert trace.raw_text()[0].startswith("ovn-trace ")
+        assert trace.copy_text().splitlines()[-1] == trace.raw_text()[0].splitlines()[0]

@@ -45,7 +45,7 @@ async def test_policies_and_groups_are_listed_with_their_rules(running: Running)
 
 
 @pytest.mark.slow
-@drives("pipeline.openflow", "nodes.logical", "app.back")
+@drives("datapaths.openflow", "nodes.logical", "app.back")
 async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         pods = driven.app.screen
@@ -69,7 +69,7 @@ async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
         await driven.press("4", "4", "F")
         await mode(driven, "openflow")
         await driven.press("P")
-        await mode(driven, "pipeline")
+        await mode(driven, "flows")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
 

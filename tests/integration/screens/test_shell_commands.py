@@ -33,7 +33,7 @@ async def test_what_writes_is_left_to_the_shell(running: Running) -> None:
         for line in lines:
             await driven.command(line)
             await driven.sees("only in a shell: ko-tui --context staging", line)
-        assert not [result for result in driven.heard(TaskResult) if result.topic == "inline"]
+        assert not [result for result in driven.heard(TaskResult) if result.topic == "output"]
 
 
 async def test_a_saved_cluster_runs_only_checks(running: Running) -> None:

@@ -155,7 +155,7 @@ def test_a_route_that_no_object_has_is_removed(fix: Fix) -> None:
         "from outside the cluster to 203.0.113.10" in text
     )  # the replies of its floating IP take this route
     assert "--manifest" not in text
-    command = "kubectl ko nbctl remove Logical_Router ovn-cluster static_routes 328e7b99-"
+    command = "ko-tui --allow-write nbctl remove Logical_Router ovn-cluster static_routes 328e7b99-"
     assert command in text and fix(*packet, "--manifest", "1", status=1).startswith(f"# {command}")
 
 

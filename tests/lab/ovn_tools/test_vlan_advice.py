@@ -20,7 +20,7 @@ def test_the_command_sets_changes_and_removes_a_vlan(tmp_path: Path) -> None:
         northd.nbctl("ls-add net -- lsp-add net uplink -- lsp-set-type uplink localnet")
         for state, vlan in product(STATES, (100, 0)):
             northd.nbctl(f"set Logical_Switch_Port uplink {state}")
-            northd.nbctl(vlan_advice("uplink", vlan).partition("kubectl ko nbctl ")[2])
+            northd.nbctl(vlan_advice("uplink", vlan).partition("ko-tui --allow-write nbctl ")[2])
             northd.nbctl("lr-add other")  # ovn-northd runs again
             northd.nbctl("lr-del other")
             assert northd.bound_tag("uplink") == vlan, state

@@ -25,7 +25,7 @@ REQUESTS_PER_MINUTE = 12
 CHECKING_NODES = (25, 40)  # the same for the screens that read the nodes, their NAT rules and pingers in turn
 QUIET = (
     "trace",
-    "pipeline",
+    "flows",
     "changes",
     "openflow",
     "console",

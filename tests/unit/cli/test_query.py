@@ -32,9 +32,9 @@ from ko_tui.errors import NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.i18n import Phrase
 from ko_tui.queries import QUERIES
 from ko_tui.query_loader import load_query, load_renderer
-from ko_tui.query_parser import ArgumentsError, QueryParser
+from ko_tui.query_parser import ArgumentsError, CommandLineParser, QueryParser
 from ko_tui.render.lines import Line, plain
-from ko_tui.screens.frame.prompt.inline_query import run_inline
+from ko_tui.screens.frame.prompt.inline_query import LineCollector, help_lines, run_inline
 from tests.support.saved import MODEL_FILE
 
 
@@ -133,7 +133,9 @@ def model() -> Iterator[Cluster]:
 
 
 def inline(line: str, present: Cluster, shown: Cluster | None = None) -> list[Line]:
-    return run_inline(line.split(), present, 100, shown or present, Cancel())
+    name, *words = line.split()
+    output = LineCollector(CommandLineParser(name).parse_command([], words), 100)
+    return run_inline(output, present, shown or present, Cancel())
 
 
 def test_a_command_on_the_screen_keeps_its_colours(model: Cluster) -> None:
@@ -149,7 +151,7 @@ def test_a_command_on_the_screen_never_writes(model: Cluster) -> None:
     assert read_only_view(model).options.mode == "read-only"
     with pytest.raises(PolicyRefusal):
         inline("fix default/server prod/api tcp 80 --pod", model)
-    with pytest.raises(ArgumentsError):
+    with pytest.raises(PolicyRefusal):
         inline("fix default/server prod/api tcp 80 --pod --allow-write", model)
 
 
@@ -169,4 +171,4 @@ def test_a_mistake_on_the_screen_is_one_line(model: Cluster, line: str) -> None:
 
 @pytest.mark.parametrize(("lang", "start"), [("en", "usage: :why"), ("zh", "用法：:why")])
 def test_help_on_the_screen_is_translated(model: Cluster, lang: str, start: str) -> None:
-    assert plain(inline("why --help", model)[0]).startswith(start)
+    assert plain(help_lines("why", 100)[0]).startswith(start)

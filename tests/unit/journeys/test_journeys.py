@@ -43,7 +43,7 @@ JOURNEYS = {
     "trace-dropped": Journey((DROPPED,), "TraceScreen"),
     "why-not": Journey((DROPPED, "w"), "WhyNotScreen"),
     "history": Journey((":trace default/client svc/default/empty tcp 80", ":when"), "HistoryScreen"),
-    "pipeline": Journey(("4", "down"), "PipelineScreen"),
+    "flows": Journey(("4", "down"), "PipelineScreen"),
     "pipeline-tables": Journey((":lflow ovn-default",), "FlowsScreen"),
     "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),
     "reach-pod": Journey((":reach prod/api-6b9f7 tcp 80",), "ReachScreen"),

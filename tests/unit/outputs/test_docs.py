@@ -42,3 +42,13 @@ def test_links_and_paths_exist() -> None:
     paths += [ROOT / path for path in re.findall(r"\b(?:docs|deploy)/[\w/-]+\.\w+", everything)]
     assert len(paths) > 50
     assert [path for path in paths if not path.exists()] == []
+
+
+def test_the_readme_needs_no_other_program(
+    run_on_demo: Callable[[DocCommand], None], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PATH", "")
+    monkeypatch.setattr("subprocess.Popen.__init__", lambda _, argv, **__: pytest.fail(f"{argv} was started"))
+    for command in doc_commands([ROOT / "README.md"]):
+        if command.parse() and not command.needs_northd:
+            run_on_demo(command)

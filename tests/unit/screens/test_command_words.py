@@ -1,72 +1,115 @@
-"""A ``:`` command takes the options of the command line, or refuses them by name."""
+"""A ``:`` command is read by the parser of the shell, and no option of it is ignored."""
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
+from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.cli.command_parser import CommandParser
+from ko_tui.config import parse_settings, setting_docs
 from ko_tui.errors import UsageError
+from ko_tui.i18n import english, set_command_style, tr
 from ko_tui.queries import QUERIES
-from ko_tui.screens.frame.prompt.command_words import read_words, screen_options, split_words, trace_line
+from ko_tui.query_parser import CommandLineParser, ParsedCommand
+from ko_tui.screens.frame.prompt.advice import screen_advice
+from ko_tui.screens.frame.prompt.command_routes import find_route
+from ko_tui.screens.frame.prompt.session_options import check_session_options
+from ko_tui.screens.frame.prompt.words import split_command, split_words
 from ko_tui.screens.pods.filter import parse_pod_filter, row_pattern
+from ko_tui.screens.registry import every_command
 from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import SCREEN_MODES
-
-SHARED = [(place.mode, name) for place in SCREEN_MODES for name in place.colon if name in QUERIES]
-ONLY_ON_THE_SCREEN = {"-l", "-k"}
-
-
-def options_of(word: str) -> dict[str, bool]:
-    """Return every option of a command, and whether it takes a value."""
-    actions = CommandParser(word)._actions
-    return {name: action.nargs != 0 for action in actions for name in action.option_strings}
+from tests.support.saved import open_model
+from tests.support.texts import english_templates
 
 
-@pytest.mark.parametrize(("mode", "word"), SHARED)
-def test_honoured_options_are_those_of_the_command_line(mode: str, word: str) -> None:
-    honoured = {name: option.takes_value for option in screen_options(mode) for name in option.names}
-    assert {name for name, _ in honoured.items() - options_of(word).items()} <= ONLY_ON_THE_SCREEN
-
-
-@pytest.mark.parametrize(("mode", "word"), SHARED)
-def test_every_other_option_is_refused_by_name(mode: str, word: str) -> None:
-    for name in options_of(word).keys() - {name for option in screen_options(mode) for name in option.names}:
-        with pytest.raises(UsageError) as refused:
-            read_words(mode, f"web {name} x", word)
-        assert f" {name}." in refused.value.what
+def parse(line: str) -> ParsedCommand:
+    before, name, args = split_command(line)
+    return CommandLineParser(name).parse_command(before, split_words(args))
 
 
 @pytest.mark.parametrize(
-    ("mode", "text", "options", "rest"),
+    ("line", "route"),
     [
-        ("changes", "web --since '2026-12-22 14:00'", {"--since": ["2026-12-22 14:00"]}, "web"),
-        ("changes", "--since=2h --all /a --b", {"--since": ["2h"], "--all": [""]}, "/a --b"),
-        ("pods", r"'^prod/\w' --namespace prod", {"-n": ["prod"]}, r"^prod/\w"),
-        ("trace", "a -> b", {}, "a -> b"),
+        ("$ ko-tui --demo pods -A  # all of them", ("pods", "")),
+        (r"kubectl ko-tui -n prod pods ~^api\w", ("pods", r"-n prod ~^api\w")),
+        ("kubectl ko nb status", ("status", "")),
+        ("changes web --since 2026-12-22 14:00", ("changes", "web --since '2026-12-22 14:00'")),
+        ("changes --since='2026-12-22 14:00'", ("changes", "--since '2026-12-22 14:00'")),
+        ("trace -n prod node//a 10.0.0.1:80", ("trace", "node//a 10.0.0.1:80")),
+        ("trace a dial tcp 10.0.0.1:80: i/o timeout", ("trace", "a tcp://10.0.0.1:80")),
+        ("status -o json", None),
+        ("status -n prod", None),
+        ("nb status --raw", None),
+        ("pods --field-selector spec.nodeName=a", None),
+        ("drops --node a", None),
+        ("trace a b --at 5m", None),
+        ("trace a b --reply", None),
+        ("tcpdump a -e", None),
     ],
 )
-def test_options_are_parted_from_the_rest(mode: str, text: str, options: object, rest: str) -> None:
-    assert read_words(mode, text) == (options, rest)
+def test_a_screen_opens_only_if_it_honours_every_option(line: str, route: object) -> None:
+    assert find_route(parse(line)) == route
 
 
-@pytest.mark.parametrize("text", ["--by", "--by node", "--by --problems", "--problems=no"])
+@pytest.mark.parametrize("text", ["--by", "--by colour", "--by --problems", "--problems=no"])
 def test_a_wrong_value_is_refused(text: str) -> None:
     with pytest.raises(UsageError):
-        read_words("pods", text)
+        parse(f"pods {text}")
 
 
-def test_a_date_with_its_time_is_one_value() -> None:
-    assert read_words("changes", "--since 2026-12-22 12:00").value("--since") == "2026-12-22 12:00"
+@pytest.mark.parametrize(
+    "option", ["--context other", "--demo", "--as me", "--read-only-strict", "--lang zh"]
+)
+def test_an_option_of_another_session_is_refused(option: str) -> None:
+    with pytest.raises(UsageError, match=option.partition(" ")[0]):
+        check_session_options(parse(f"ko-tui {option} nbctl show"), open_model())
 
 
 def test_the_options_of_a_trace_set_its_packet() -> None:
-    line = trace_line(read_words("trace", "-n prod api svc/web tcp 80 ttl=1 --ct new --ct est,rpl -v"))
+    _, line = find_route(parse("trace -n prod api svc/web tcp 80 ttl=1 --ct new --ct est,rpl -v"))
     assert parse_line(line) == parse_line("prod/api svc/prod/web tcp 80 ttl=1 ct=new;est,rpl")
 
 
-def test_a_namespace_leaves_addresses_and_nodes_alone() -> None:
-    assert trace_line(read_words("trace", "-n prod node//a 10.0.0.1:80")) == "node//a 10.0.0.1:80"
+def test_raw_output_is_not_json() -> None:
+    with pytest.raises(UsageError, match="--raw"):
+        parse("trace a b --raw --json").query.validate(SessionOptions())
+
+
+@pytest.mark.parametrize(
+    ("command", "shown"),
+    [
+        ("ko-tui --context prod why a", ":why a"),
+        ("ko-tui --context prod --namespace x why a", ":why -n x a"),
+        ("ko-tui nbctl show", ":nbctl show"),
+        ("ko-tui --context other why a", ""),
+        ("ko-tui --allow-write follow a b --probe", ""),
+        ("ko-tui snapshot save a", ""),
+        ("ko-tui fix a b --manifest 1 > a.yaml", ""),
+    ],
+)
+def test_advice_on_a_screen(command: str, shown: str) -> None:
+    set_command_style(lambda text: screen_advice(text, SessionOptions(context="prod")))
+    advice = tr("Run {command}", command=tr(command))
+    assert tr(advice) == f"Run {shown or command}"
+    assert english(advice) == f"Run {command}"
+
+
+def test_texts_name_only_commands_and_keys_that_exist() -> None:
+    texts = "\n".join([*english_templates(), *(text for text, _ in setting_docs().values())])
+    commands = [command for _, command in every_command()]
+    keys = {key for command in commands if command.shortcut for key in command.shortcut.keys.split(",")}
+    names = {*QUERIES, *(name for command in commands for name in command.colon)}
+    assert set(re.findall(r"[Pp]ress (\w) ", texts)) <= keys
+    assert set(re.findall(r"(?:Type|Run|use|with) :([a-z][\w-]+)", texts)) <= names
+    assert not re.findall(r"kubectl ko \w+ctl.*", texts)
+    assert set(setting_docs()["start"][1]) <= {place.mode for place in SCREEN_MODES}
+
+
+def test_an_old_name_of_the_first_screen_still_works() -> None:
+    assert parse_settings({"start": "pipeline"}, "").start == "flows"
 
 
 def test_the_expression_of_pods_matches_a_row() -> None:
@@ -76,13 +119,3 @@ def test_the_expression_of_pods_matches_a_row() -> None:
 
 def test_problems_is_no_text_filter() -> None:
     assert parse_pod_filter("-n prod --problems web").text == "web"
-
-
-def test_quotes_keep_a_word_together() -> None:
-    assert split_words("when a b --since '2026-12-22 14:00'")[-1] == "2026-12-22 14:00"
-
-
-def test_a_field_of_the_packet_as_an_option_is_corrected() -> None:
-    with pytest.raises(UsageError) as raised:
-        read_words("trace", "client server --ttl 1")
-    assert "ttl=" in raised.value.next_step

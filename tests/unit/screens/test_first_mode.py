@@ -12,8 +12,8 @@ from ko_tui.app import first_mode
 @pytest.mark.parametrize(
     ("head", "start", "place"),
     [
-        (b'OVSDB JSON 90 ab\n{"name":"OVN_Southbound"}', "pods", "pipeline"),
-        (b'OVSDB CLUSTER 90 ab\n{"name":"OVN_Southbound"}', "status", "pipeline"),
+        (b'OVSDB JSON 90 ab\n{"name":"OVN_Southbound"}', "pods", "flows"),
+        (b'OVSDB CLUSTER 90 ab\n{"name":"OVN_Southbound"}', "status", "flows"),
         (b'OVSDB JSON 90 ab\n{"name":"OVN_Northbound"}', "pods", "console"),
         (b'OVSDB JSON 90 ab\n{"name":"OVN_Northbound"}', "trace", "trace"),
         (b"PK\x03\x04", "pods", "pods"),

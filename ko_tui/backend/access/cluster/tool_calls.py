@@ -55,7 +55,9 @@ TOOLS: dict[str, Tool] = {
 }
 _SUBCOMMAND_OF = {tool.program: tool.word for tool in TOOLS.values()}
 _SHELLS = frozenset({"kubectl", "oc", "exec", "bash", "sh", "ssh"})
-_NODE_NAME = regex(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?")  # a DNS subdomain, as Kubernetes requires
+_NODE_NAME = regex(
+    r"(?:node/|…|\.{2,3})?[a-z0-9]([a-z0-9.…-]{0,251}([a-z0-9…]|\.\.))?"
+)  # as a screen prints it
 # The control sockets of these daemons are in /var/run/ovn, which ovs-appctl does not search.
 _OVN_DAEMONS = frozenset({"ovn-controller", "ovn-northd", "ovn-ic"})
 # The letters of the short options that take a value.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, Self
 
 from msgspec.structs import replace
 
@@ -25,11 +25,13 @@ from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.lookup import NotTraceableError, find_endpoint
+from ko_tui.backend.model.names.printed_names import unshortened_key
 from ko_tui.backend.model.names.syntax import from_dns_name, parse_resource
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes.northbound import ChangeSet
 from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.escaping import utc_time
+from ko_tui.util.short_names import is_shortened
 
 
 class ChangesResult(Result, frozen=True):
@@ -76,6 +78,11 @@ class Changes(Query[ChangesResult], frozen=True):
     namespace: str | None = None  # in place of -n
 
     cluster_options = ("--namespace", "--large")
+
+    def with_whole_names(self, cluster: Cluster) -> Self:
+        return (
+            replace(self, object=unshortened_key(cluster, self.object)) if is_shortened(self.object) else self
+        )
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ChangesResult:
         namespace = cluster.options.namespace if self.namespace is None else self.namespace

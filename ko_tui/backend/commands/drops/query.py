@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, Self
+
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.access.source import NODES, Cancel
 from ko_tui.backend.commands.drops.counters import MAX_NODES, DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, option
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.name_suggestions import require_node
+from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.clock import now, to_record
@@ -93,6 +96,9 @@ class Drops(Query[DropsResult], frozen=True):
                 tr("Invalid interval: {seconds:g} s.", seconds=self.interval),
                 tr("Use a number of seconds from 1 to 86400."),
             )
+
+    def with_whole_names(self, cluster: Cluster) -> Self:
+        return replace(self, node=tuple(whole_name(cluster, NODES, node) for node in self.node))
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> DropsResult:
         for node in self.node:

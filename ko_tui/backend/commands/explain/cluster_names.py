@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.explain.destinations import with_destinations
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.text import ExplainContext, explain_text
 from ko_tui.backend.model.flows.text_names import resolve_names
@@ -14,4 +15,5 @@ def explain_with_names(
 ) -> ExplainResult:
     """Explain the outputs in a text, which ``command`` printed. ``version`` overrides the cluster's OVN release."""
     cluster_version, names, objects = resolve_names(cluster, text)
-    return explain_text(text, ExplainContext(version or cluster_version, names, objects), command)
+    result = explain_text(text, ExplainContext(version or cluster_version, names, objects), command)
+    return with_destinations(result, text, cluster.options, cluster)

@@ -247,7 +247,7 @@ def _next_step(trace: OfTrace, version: OvnVersion | None) -> str:
     if is_default_drop and last and "lr_in_ip_routing" in openflow_table(last.table, version).stages:
         return tr(
             "In a router this is table lr_in_ip_routing: it has no route to the destination. List "
-            "the routes: kubectl ko nbctl lr-route-list ROUTER"
+            "the routes: ko-tui nbctl lr-route-list ROUTER"
         )
     return find_text(f"openflow.next.{trace.drop_reason}") or ""
 

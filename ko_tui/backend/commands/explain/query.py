@@ -6,6 +6,7 @@ import codecs
 import os
 from collections.abc import Iterator
 from contextlib import nullcontext
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -32,7 +33,8 @@ _TRACES = N_("traces")
 class Explain(Query[ExplainResult], frozen=True):
     """Explain a term of OVN, or the traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch. Also explains
     Kubernetes events, errors, and the output of conntrack. Works offline. With --context or a snapshot, a table,
-    register, field or action is explained for that cluster's release."""
+    register, field or action is explained for that cluster's release. The destination in an application's error is
+    looked up in the current cluster, if there is one."""
 
     file: Annotated[
         str,
@@ -77,6 +79,7 @@ class Explain(Query[ExplainResult], frozen=True):
     compare: Annotated[
         str, option("second trace: show where the two diverge (exit 1)", metavar="FILE", group=_TRACES)
     ] = ""
+    has_cluster: bool = False  # one is open already, as on a screen
 
     @property
     def version(self) -> OvnVersion | None:
@@ -116,10 +119,10 @@ class Explain(Query[ExplainResult], frozen=True):
         """Return whether a cluster was given that can name the objects in the text, or the release."""
         if self._term:
             return not self.version and bool(
-                options.demo or options.snapshot or options.context or options.kubeconfig
+                self.has_cluster or options.demo or options.snapshot or options.context or options.kubeconfig
             )
-        explains_text = not (self.streams or self.expression is not None or self.compare or self._is_archive)
-        return explains_text and bool(options.demo or options.snapshot)
+        explains_text = not (self.streams or self.expression is not None or self.compare or self.is_archive)
+        return explains_text and bool(self.has_cluster or options.demo or options.snapshot)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         from ko_tui.backend.commands.explain.cluster_names import (
@@ -154,10 +157,10 @@ class Explain(Query[ExplainResult], frozen=True):
             from ko_tui.backend.commands.explain.against import run_against  # loads the simulator
 
             return run_against(self.match, self.against, version, frontend)
-        return self._explain(cancel, frontend)
+        return self._explain(options, cancel, frontend)
 
-    def _explain(self, cancel: Cancel, frontend: Frontend) -> ExplainResult:
-        from ko_tui.backend.commands.explain import inputs, log_bundle  # loads all explanations
+    def _explain(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
+        from ko_tui.backend.commands.explain import destinations, inputs, log_bundle  # loads all explanations
 
         if self.expression is not None:
             text = frontend.stdin.read().strip() if self.expression == STDIN else self.expression
@@ -168,9 +171,12 @@ class Explain(Query[ExplainResult], frozen=True):
             first = "".join(self._read_input(cancel, frontend))
             second = "".join(_read_file(self.compare, cancel, frontend))
             return inputs.compare_files((self.file or STDIN, self.compare), (first, second), self.version)
-        if self._is_archive:
+        if self.is_archive:
             return log_bundle.explain_log_bundle(Path(self.file), cancel)
-        return inputs.explain_parts(self._read_input(cancel, frontend), self.version)
+        parts = self._read_input(cancel, frontend)
+        first = next(parts, "")
+        result = inputs.explain_parts(chain([first], parts), self.version)
+        return destinations.with_destinations(result, first, options)
 
     @property
     def _term(self) -> str:
@@ -181,7 +187,7 @@ class Explain(Query[ExplainResult], frozen=True):
         return text if not self.streams and self.expression is None and is_term(text) else ""
 
     @property
-    def _is_archive(self) -> bool:
+    def is_archive(self) -> bool:
         """Whether the input is a folder or an archive. The name decides, never the content."""
         return self.file not in ("", STDIN) and (self.file.endswith(_ARCHIVES) or os.path.isdir(self.file))  # noqa: PTH112 (never raises)
 

@@ -24,7 +24,8 @@ class ExplainResult(Result, frozen=True):
     ``ok`` is False if nothing could be explained, if compared traces diverge, or if a checked text is invalid.
     The findings are ``explain.disagreement`` for outputs that contradict each other, and ``explain.skipped`` for text
     that could not be read. ``explain.first_failure`` is the earliest failure or warning in a folder or archive.
-    ``explain.other_release`` means that the release lacks the term.
+    ``explain.other_release`` means that the release lacks the term. ``explain.destination`` is the destination
+    in an application's error.
     """
 
     sections: Sequence[ExplainedSection] = ()

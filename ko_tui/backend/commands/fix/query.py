@@ -11,6 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.fix.repairs import FixResult, find_repairs
 from ko_tui.backend.commands.query import Frontend, Need, Query, connection_argument, option
+from ko_tui.backend.commands.query_fields import query_words
 from ko_tui.backend.commands.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.commands.workloads import read_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -50,7 +51,9 @@ class Fix(Query[FixResult], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> FixResult:
         request = self.request or read_connection(cluster, self.words, frontend)
-        with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
+        with choose_copy(
+            cluster, cancel, frontend, in_pod=self.pod, command=["fix", *query_words(self)]
+        ) as copy:
             result = find_repairs(cluster, copy, request)
         if not self.manifest or self.json:
             return result
@@ -59,6 +62,6 @@ class Fix(Query[FixResult], frozen=True):
                 tr(
                     "No repair {number}: {count} were found.", number=self.manifest, count=len(result.repairs)
                 ),
-                tr("Run ko-tui fix without --manifest to see them."),
+                tr("Omit --manifest to see them."),
             )
         return replace(result, chosen=result.repairs[self.manifest - 1])

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from typing import Annotated, ClassVar, Literal
+from typing import Annotated, ClassVar, Literal, Self
+
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.long_running import describe_failure, long_command, run_long
@@ -15,12 +17,13 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import CNI
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.access.kinds.workloads import DaemonSet
-from ko_tui.backend.access.source import DAEMONSETS, Cancel
+from ko_tui.backend.access.source import DAEMONSETS, NODES, Cancel
 from ko_tui.backend.commands.drops.rules import DropRule, RuleResolver, stand_in_flow
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.owners import NorthboundRows
+from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import object_json
@@ -92,6 +95,9 @@ class AclSample(Query[DecodedSample | Result], frozen=True):
             )
         if self.action == "listen" and not self.node:
             raise UsageError(tr("acl-sample listen needs --node."), tr("It listens on one node."))
+
+    def with_whole_names(self, cluster: Cluster) -> Self:
+        return replace(self, node=self.node and whole_name(cluster, NODES, self.node))
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> Result:
         if self.action == "decode":

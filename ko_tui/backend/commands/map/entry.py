@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import ClassVar
 
 from msgspec import Struct, field
 
 from ko_tui.backend.model.finding import NOTES, Finding, Severity
-from ko_tui.ovn.object_ref import ObjectRef
 
 
 class MapEntry(Struct):
@@ -21,11 +19,7 @@ class MapEntry(Struct):
     details: tuple[str, ...] = ()
     problems: list[Finding] = field(default_factory=list)
     entries: list[MapEntry] = field(default_factory=list)
-    ref: ObjectRef | None = None
-    sender: str = ""  # an endpoint behind it from which a packet can be traced
     free_ips: int | None = None  # of a subnet, in the IP family that has fewer
-
-    not_in_json: ClassVar = ("ref", "sender")
 
     def walk(self) -> Iterator[MapEntry]:
         """Yield this entry and all below it."""

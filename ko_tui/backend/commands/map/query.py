@@ -38,7 +38,6 @@ from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.subnets.vpcs import MAX_OVERLAPS_NAMED, overlapping_vpcs
 from ko_tui.i18n import abbreviate, plural, tr
 from ko_tui.ovn.addresses import parse_networks
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 
@@ -85,9 +84,7 @@ def _entry(
 ) -> MapEntry:
     """Return the entry for the Kubernetes object ``kind``/``name``, with its problems."""
     problems = list(check_map(model).problems[kind, name])
-    return MapEntry(
-        entry_kind, name, address, details=tuple(details), problems=problems, ref=ObjectRef(kind, name)
-    )
+    return MapEntry(entry_kind, name, address, details=tuple(details), problems=problems)
 
 
 def _vpc_entries(model: Model) -> list[MapEntry]:
@@ -107,11 +104,9 @@ def _vpc_entries(model: Model) -> list[MapEntry]:
 
 
 def _sum_up(vpc: MapEntry, default_vpc: str) -> None:
-    """Set the ports, the sender and the details of a VPC from the entries below it."""
+    """Set the ports and the details of a VPC from the entries below it."""
     subnets = vpc.children("subnet")
     vpc.ports = sum(subnet.ports or 0 for subnet in subnets)
-    if subnets:
-        vpc.sender = max(subnets, key=lambda subnet: subnet.ports or 0).sender
     vpc.details = (plural(len(subnets), "{count} subnet", "{count} subnets"),)
     if vpc.name != default_vpc and not vpc.children("gateway"):
         vpc.details += (tr("no external gateway"),)
@@ -125,10 +120,6 @@ def _subnet_entry(model: Model, subnet: Subnet) -> MapEntry:
     entry.ports = len(endpoints)
     free = (subnet.available_ips(network.version) for network in parse_networks(subnet.spec.cidr_block))
     entry.free_ips = min((int(min(count, sys.maxsize)) for count in free if count is not None), default=None)
-    if endpoints:
-        entry.sender = min(
-            endpoints, key=lambda endpoint: endpoint.kind == "node"
-        ).key  # a pod, if there is one
     return entry
 
 
@@ -215,7 +206,6 @@ def _gateway_entry(model: Model, vpc: str, port: str, address: str, node: str) -
         details=(tr("active on {node}", node=node) if node else tr("not active on any node"),),
         problems=list(_gateway_problems(model, f"cr-{port}", node)),
         entries=_nat_entries(model, OvnEip, eips, vpc),
-        ref=ObjectRef("Subnet", external_subnet),
     )
 
 
@@ -266,9 +256,7 @@ def _nat_rule_entry(model: Model, rule: NatRuleObject, address: str) -> MapEntry
     )
     name = (rule.spec.vpc_subnet if isinstance(rule, OvnNatRule) else "") or pod
     target = f"{name} ({internal})" if name else internal
-    entry = _entry(model, "nat", rule.kind, rule.name, address, [_nat_rule_text(rule, target)])
-    entry.sender = pod
-    return entry
+    return _entry(model, "nat", rule.kind, rule.name, address, [_nat_rule_text(rule, target)])
 
 
 def _nat_rule_text(rule: NatRuleObject, target: str) -> str:
@@ -291,7 +279,7 @@ def _peerings(model: Model, name: str) -> Iterator[MapEntry]:
     if name not in vpcs:
         return
     for peering in vpcs[name].spec.vpc_peerings:
-        yield MapEntry("peering", peering.remote_vpc, peering.local_address, ref=ObjectRef("Vpc", name))
+        yield MapEntry("peering", peering.remote_vpc, peering.local_address)
 
 
 def _provider_entry(model: Model, provider: ProviderNetwork) -> MapEntry:

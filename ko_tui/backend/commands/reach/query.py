@@ -16,6 +16,7 @@ from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import SERVICES, Cancel
 from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, connection_argument, option
+from ko_tui.backend.commands.query_fields import query_words
 from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import inventory_findings
@@ -108,13 +109,19 @@ class ReachQuery(Query[ReachResult], frozen=True):
     def validate(self, options: SessionOptions) -> None:
         check_filter("--from", self.sources)
         parse_label_selector(self.selector)
+        if self.words and (self.to or self.by or self.csv):
+            flag = "--to" if self.to else "--by" if self.by else "--csv"
+            raise UsageError(
+                tr("{option} is for the table of all Services. Omit the destination.", option=flag)
+            )
         if self.words:
-            self._request()
+            self.typed_request()
         else:
             check_filter("--to", self.to)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
         nodes = NodeLimit(cluster, None if self.all_nodes else MAX_NODES)
+        nodes.command = cluster.options.command_line("reach", *query_words(self), "--all-nodes")
         trace = self._to_destination if self.words or self.request else self._to_services
         if subject := self.subject(cluster, frontend):
             result = self._on_all_ports(cluster, subject, frontend)
@@ -133,7 +140,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
         if not (self.words or self.request):
             is_table = self.to or self.by or self.csv or not self.sources
             return None if is_table else self._only_source(cluster, frontend)
-        request = self.request or replace(self._request(), namespace=cluster.default_namespace)
+        request = self.request or replace(self.typed_request(), namespace=cluster.default_namespace)
         if not request.is_for_all_ports:
             return None
         request = with_chosen_pods(cluster, request, frontend)
@@ -167,7 +174,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
                 if self.sources or self.selector
                 else None
             )
-            ports = open_to(cluster, subject, is_source, (self.request or self._request()).family)
+            ports = open_to(cluster, subject, is_source, (self.request or self.typed_request()).family)
         else:
             ports = open_from(cluster, subject)
         findings = [
@@ -190,13 +197,14 @@ class ReachQuery(Query[ReachResult], frozen=True):
     def _namespace(self, cluster: Cluster) -> str:
         return cluster.options.namespace if self.namespace is None else self.namespace
 
-    def _request(self) -> TraceRequest:
+    def typed_request(self) -> TraceRequest:
+        """Return the request of the words. Raises UsageError."""
         return check_request(parse_words([EVERY_SOURCE, *self.words]))
 
     def _to_destination(
         self, cluster: Cluster, nodes: NodeLimit, cancel: Cancel, frontend: Frontend
     ) -> ReachResult:
-        request = self.request or replace(self._request(), namespace=cluster.default_namespace)
+        request = self.request or replace(self.typed_request(), namespace=cluster.default_namespace)
         request = with_chosen_pods(cluster, request, frontend)
         destination = find_destination(cluster, request.destination, request.namespace)
         if cluster.live:  # the note then reads the copies, and needs no queries of its own

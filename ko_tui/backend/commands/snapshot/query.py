@@ -16,10 +16,11 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.snapshot.archive import Archive, SnapshotManifest
 from ko_tui.backend.access.snapshot.file_warnings import redaction_warnings
 from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
-from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.access.source import NODES, Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, argument, option
 from ko_tui.backend.commands.snapshot.redaction.copy import redact_snapshot
 from ko_tui.backend.commands.snapshot.save import save_snapshot, temporary_snapshot
+from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.files import check_free, replace_file, short_path, state_path
@@ -107,7 +108,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> SavedSnapshot:
         path = Path(self.file)
-        nodes = [node for node in self.nodes.split(",") if node]
+        nodes = [whole_name(cluster, NODES, node) for node in self.nodes.split(",") if node]
         if not self.redact:
             return _saved(path, save_snapshot(cluster, path, nodes=nodes))
         with temporary_snapshot(cluster, path, nodes=nodes) as archive:

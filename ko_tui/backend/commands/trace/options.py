@@ -103,9 +103,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
 
     @property
     def prints_json(self) -> bool:
-        if self.compare and not self.is_offline:
-            return self.json
-        return self.streams or (self.json and not self.raw)
+        return self.streams or self.json
 
     @property
     def streams(self) -> bool:
@@ -117,6 +115,8 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
             yield Probe(tr("trace --probe sends packets"))
 
     def validate(self, options: SessionOptions) -> None:
+        if self.raw and self.json and not self.streams:
+            raise UsageError(tr("--raw prints text, not JSON or YAML."), tr("Omit one of them."))
         if self.probe and (self.is_offline or self.plan or self.ovn_only or not self.is_round_trip):
             raise UsageError(
                 tr("--probe tries a whole connection."),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -11,9 +11,9 @@ from ko_tui.backend.commands.query import Frontend, Write
 from ko_tui.backend.commands.temporary.leftover_notes import note_left, offer_cleanup
 from ko_tui.backend.commands.temporary.run import require_write_access
 from ko_tui.backend.commands.what_if.database_copy import DatabaseCopy
-from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.what_if.ovn_copy import MissingProgramsError, OvnCopy
 from ko_tui.backend.commands.what_if.pod_copy import PodCopy, ovn_image
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 
 
 def pod_need() -> Write:
@@ -23,12 +23,21 @@ def pod_need() -> Write:
 
 @contextmanager
 def choose_copy(
-    cluster: Cluster, cancel: Cancel, frontend: Frontend, *, in_pod: bool
+    cluster: Cluster, cancel: Cancel, frontend: Frontend, *, in_pod: bool, command: Sequence[str]
 ) -> Iterator[DatabaseCopy]:
-    """Provide a copy that is not yet started. Afterwards, report what could not be removed from the cluster."""
+    """Provide a copy that is not yet started. Afterwards, report what could not be removed from the cluster.
+
+    ``command`` has the words of the user's command, for advice.
+    """
     copy = _confirmed_pod_copy(cluster, cancel, frontend) if in_pod else OvnCopy(cluster, cancel=cancel)
     try:
         yield copy
+    except MissingProgramsError as error:
+        if not cluster.live:
+            raise
+        line = cluster.options.command_line("--allow-write", *command, "--pod")
+        advice = tr("Or run it in a temporary pod: {command}", command=line)
+        raise MissingProgramsError(error.what, join(" ", (error.next_step, advice))) from None
     finally:
         note_left(copy.leftovers, frontend)
 

@@ -79,7 +79,7 @@ class Edit(Struct, frozen=True):
         If a pod was created by ``kubectl apply``, its next manifest needs the whole spec, including the environment.
         """
         if self.nbctl_args:
-            return f"kubectl ko nbctl {shlex.join(self.nbctl_args)}"
+            return f"ko-tui --allow-write nbctl {shlex.join(self.nbctl_args)}"
         pod = self.original
         if self.kind != "Pod" or LAST_APPLIED not in pod.annotations:
             return ""

@@ -130,9 +130,7 @@ class OvnCopy(DatabaseCopy):
         if missing := [name for name in _PROGRAMS if not shutil.which(name, path=self._environment["PATH"])]:
             raise MissingProgramsError(
                 tr("Not found: {missing}.", missing=missing),
-                tr(
-                    "Run apt install ovn-central or dnf install ovn-central, or use ko-tui --allow-write what-if --pod."
-                ),
+                tr("Run apt install ovn-central or dnf install ovn-central."),
             )
 
     def _upgrade(self, path: Path, schema: Path) -> None:

@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Need, Query, Result, argument, option
+from ko_tui.backend.commands.query_fields import query_words
 from ko_tui.backend.commands.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.commands.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.commands.what_if.trial import AppliedChange, prepare_change, try_change
@@ -116,7 +117,9 @@ class WhatIf(Query[WhatIfResult], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhatIfResult:
         text = read_text(self.file, frontend.stdin) if self.file else self.manifests
-        with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
+        with choose_copy(
+            cluster, cancel, frontend, in_pod=self.pod, command=["what-if", *query_words(self)]
+        ) as copy:
             try:
                 change = self._change(cluster, copy, text)
                 comparison = try_change(cluster, copy, change)

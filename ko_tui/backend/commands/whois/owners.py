@@ -5,6 +5,7 @@ Sources: kube-ovn pkg/apis/kubeovn/v1; ovn-nb(5), Logical_Router_Port.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import ClassVar
@@ -33,6 +34,7 @@ from ko_tui.ovn.addresses import canonical_address, in_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import MAC, parse_mac, split_port
+from ko_tui.util.short_names import is_shortened, matching_names
 
 _NAT_ROLES = frozenset({"floating_ip", "snat", "dnat"})
 _ENDPOINT_KINDS = {
@@ -108,8 +110,37 @@ class OwnerIndex(Struct, frozen=True):
             return sorted(owners, key=lambda owner: owner.role in _NAT_ROLES)
         if exact := [owner for owner in self.owners if text in (owner.name, owner.object_name, owner.key)]:
             return exact
+        if is_shortened(text):
+            return self._unshortened(text)
         terms = text.lower().split()
         return [owner for owner in self.owners if owner.matches(terms)]
+
+    def _unshortened(self, text: str) -> list[Owner]:
+        names = set(
+            matching_names(text, (name for owner in self.owners for name in (owner.name, owner.object_name)))
+        )
+        return [owner for owner in self.owners if owner.name in names or owner.object_name in names]
+
+    def named_in(self, line: str) -> list[Owner]:
+        """Return the objects that a line of output names, in its order.
+
+        A name without its namespace counts in the first two columns, or if it has a dash.
+        """
+        words = re.findall(r"[\w./@…-]*[\w…]", line)
+        named: list[Owner] = []
+        for position, word in enumerate(words):
+            name = word.removeprefix("node/").partition("@")[0]
+            owners = [
+                owner
+                for owner in self.owners
+                if name == owner.name or (name == owner.key and not owner.inner)
+            ]
+            if is_shortened(name):
+                owners = self._unshortened(name)
+            elif not owners and (position < 2 or "-" in name):
+                owners = [owner for owner in self.owners if name == owner.object_name]
+            named += [owner for owner in owners if owner.namespace in words] or owners
+        return list({(owner.kind, owner.name): owner for owner in named if not owner.network}.values())
 
 
 def canonical(text: str) -> str:

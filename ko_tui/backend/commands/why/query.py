@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service
-from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.access.source import SUBNETS, Cancel, UnknownNameError
 from ko_tui.backend.commands.ko.diagnose.checks import DiagnoseScope, diagnose
 from ko_tui.backend.commands.pod_states.pod_network import (
     failure_headline,
@@ -60,6 +60,7 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
@@ -71,6 +72,7 @@ from ko_tui.errors import PolicyRefusal, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.arguments import OUTPUT
+from ko_tui.util.short_names import is_shortened, matching_names
 from ko_tui.util.suggestions import did_you_mean
 
 _SHOWN_AS_STEPS = (RowState.OTHER_CNI.key, UNVERIFIED)
@@ -107,6 +109,15 @@ class Why(Query[WhyResult], frozen=True):
         name, port = split_destination(words[0])
         if words[1:] or port:
             return ReachQuery(words).execute(cluster, cancel, frontend)
+        try:
+            return self._explain_endpoint(cluster, name, cancel, frontend)
+        except UnknownNameError:
+            subnets = matching_names(name, (subnet.name for subnet in read_or((), cluster.objects, SUBNETS)))
+            if name not in subnets and not (subnets and is_shortened(name)):
+                raise
+        return _diagnose(cluster, "subnet", name, cancel, frontend)
+
+    def _explain_endpoint(self, cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) -> WhyResult:
         endpoint = _find(
             cluster, _worst_pod(cluster, name, cancel, frontend) or _owning_pod(cluster, name, cancel) or name
         )

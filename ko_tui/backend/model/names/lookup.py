@@ -37,6 +37,7 @@ from ko_tui.backend.model.names.pod_lookup import (
     with_prefix,
     workload_pods,
 )
+from ko_tui.backend.model.names.printed_names import key_elsewhere, unshortened_key, whole_name
 from ko_tui.backend.model.names.syntax import ResourceName, from_dns_name, parse_pod_hostname, parse_resource
 from ko_tui.backend.model.names.trace_names import object_of, trace_names, with_lookups
 from ko_tui.backend.model.unread import read_or
@@ -48,6 +49,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.util.regex import regex
+from ko_tui.util.short_names import is_shortened
 
 # Looks like a mistyped address: no pod has such a name.
 _LIKE_ADDRESS = regex(r"\d+(\.\d+){3}(/\d+)?|[0-9A-Za-z:]*:[0-9A-Za-z:.]*")
@@ -241,6 +243,8 @@ def find_endpoint(cluster: Cluster, text: str, namespace: str, *, prefer_service
     if is_address(text):
         address = str(ipaddress.ip_address(text.strip("[]")))
         return Endpoint("address", address, ips=(address,))
+    if is_shortened(text) and not text.startswith("node//"):
+        text = unshortened_key(cluster, text)
     if text.startswith("node//"):
         return _node(cluster, text.removeprefix("node//"))
     if text.startswith(_SERVICE_PREFIXES):
@@ -271,9 +275,15 @@ def _by_other_name(cluster: Cluster, text: str, namespace: str, prefer_service: 
     endpoint = _by_hostname(cluster, text) or _service_or_pod(
         cluster, given or namespace, name, prefer_service
     )
-    if endpoint is None:
-        raise pod_not_found(cluster, given or namespace, name)
-    return endpoint
+    return endpoint or _by_printed_name(cluster, text, namespace)
+
+
+def _by_printed_name(cluster: Cluster, text: str, namespace: str) -> Endpoint:
+    given, _, name = text.rpartition("/")
+    pod, sign, provider = name.partition("@")
+    if not given and namespace == cluster.default_namespace and (key := key_elsewhere(cluster, pod)):
+        return find_endpoint(cluster, key + sign + provider, namespace)
+    raise pod_not_found(cluster, given or namespace, name)
 
 
 def _by_hostname(cluster: Cluster, text: str) -> Endpoint | None:
@@ -388,6 +398,8 @@ def _node(cluster: Cluster, name: str) -> Endpoint:
     except NotInSnapshotError:
         return _bound_endpoint(cluster, f"node//{name}", "")
     except NotFoundError as error:
+        if (whole := whole_name(cluster, NODES, name)) != name:
+            return _node(cluster, whole)
         raise node_not_found(cluster, name, "node/") from error
 
 

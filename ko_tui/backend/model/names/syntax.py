@@ -8,10 +8,12 @@ from itertools import takewhile
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from ko_tui.backend.model.names.application_errors import as_destination, error_target
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.util.regex import regex
+from ko_tui.util.short_names import is_shortened
 
 # The kinds that stand for an endpoint. The command line needs these before the registry of kinds is loaded.
 _SHORT_NAMES = {
@@ -118,6 +120,12 @@ def is_name(word: str) -> bool:
     return not _PACKET_WORD.fullmatch(word)
 
 
+def is_unquoted_error(words: Sequence[str]) -> bool:
+    """Return whether words are an application's error, and not a connection with a pod named like a failure."""
+    names = [word for word in words if is_name(word) and "=" not in word and word not in ("->", "→")]
+    return len(names) > 2 and not any(map(error_target, words)) and bool(error_target(" ".join(words)))
+
+
 def from_dns_name(text: str) -> str:
     """Return the Service or the address for a name in the cluster's DNS, and any other text as it is."""
     match = _CLUSTER_DNS.fullmatch(text.lower())
@@ -140,7 +148,7 @@ def is_hostname(text: str) -> bool:
     if is_url(text):
         return not is_address(_split_url(text)[0])
     name = split_port(text)[0].partition("@")[0]
-    return "." in name and "/" not in name and not is_address(name)
+    return "." in name and "/" not in name and not (is_address(name) or is_shortened(name))
 
 
 def hostname_of(text: str) -> str:
@@ -151,7 +159,7 @@ def hostname_of(text: str) -> str:
 
 def is_indirect_name(text: str) -> bool:
     """Return whether a text is a workload, a URL, a DNS name, an address or ``NAME:PORT``, and so not a key."""
-    if is_url(text) or is_address(text) or split_port(text)[1]:
+    if error_target(text) or is_shortened(text) or is_url(text) or is_address(text) or split_port(text)[1]:
         return True
     resource = parse_resource(text, "")
     return resource.kind in WORKLOADS if resource else text[:1].isalpha() and is_hostname(text)
@@ -164,10 +172,11 @@ def namespace_of(text: str) -> str:
 
 
 def split_destination(text: str, client_namespace: str = "") -> tuple[str, str]:
-    """Return the endpoint and the port of ``NAME[:PORT]`` or a URL. A missing port is "". Raises UsageError.
+    """Return the endpoint and the port of ``NAME[:PORT]``, a URL or an error. A missing port is "". Raises UsageError.
 
     In a URL, a host without a dot is a Service in the namespace of the client.
     """
+    text = as_destination(text)
     name, port = _split_url(text) if is_url(text) else split_port(text)
     if is_url(text) and name and "." not in name and not is_address(name):
         name = "/".join(filter(None, ("svc", client_namespace, name)))

@@ -81,9 +81,7 @@ class BfdUnused(BfdProblem, frozen=True):
     many = N_("No route uses {count} BFD sessions")
     evidence = N_("{port} to {name}: admin_down")
     effect = N_("The next hop is not monitored.")
-    advice = N_(
-        "Reference the session in a route's bfd column. To list the sessions: kubectl ko nbctl list BFD"
-    )
+    advice = N_("Reference the session in a route's bfd column. To list the sessions: ko-tui nbctl list BFD")
 
 
 class BfdStale(BfdProblem, frozen=True):

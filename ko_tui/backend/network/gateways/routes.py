@@ -156,7 +156,7 @@ class NatWithoutGateway(Problem, frozen=True):
     many = N_("The external ports of {count} routers have no gateway node")
     effect = N_("External connections through it fail.")
     advice = N_(
-        "List the gateway nodes (label ovn.kubernetes.io/external-gw=true): kubectl ko nbctl "
+        "List the gateway nodes (label ovn.kubernetes.io/external-gw=true): ko-tui nbctl "
         "lrp-get-gateway-chassis {port}"
     )
     port: str

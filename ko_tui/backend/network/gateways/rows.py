@@ -52,7 +52,7 @@ class GatewayGone(Difference, frozen=True):
     many = N_("Gateway nodes of {count} Vpcs are gone")
     advice = N_(
         "Replace the chassis with that of a node. The gateway may then move there ({interrupts_gateway}): "
-        "kubectl ko nbctl lrp-del-gateway-chassis {row} {actual} -- lrp-set-gateway-chassis {row} CHASSIS"
+        "ko-tui --allow-write nbctl lrp-del-gateway-chassis {row} {actual} -- lrp-set-gateway-chassis {row} CHASSIS"
     )
     effects: ClassVar[Mapping[str, str]] = {
         "": N_("No traffic passes this port."),
@@ -73,7 +73,7 @@ class RemoteGatewayGone(Difference, frozen=True):
     effect = N_("Packets that take these routes to the other cluster are dropped.")
     advice = N_(
         "Check that the other cluster still exists, and that ovn-ic is running in both. To list the routes: "
-        "kubectl ko nbctl lr-route-list {name}"
+        "ko-tui nbctl lr-route-list {name}"
     )
     is_central = False
 

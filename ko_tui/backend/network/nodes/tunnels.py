@@ -126,7 +126,8 @@ class OtherTunnelType(TunnelProblem, frozen=True):
     brief = N_("its node has another tunnel type")
     effect = N_("OVN creates no tunnel between them.")
     advice = N_(
-        "Set the same type on all nodes: kubectl ko vsctl {node} set Open_vSwitch . external_ids:ovn-encap-type={usual}"
+        "Set the same type on all nodes: ko-tui --allow-write vsctl {node} set Open_vSwitch . "
+        "external_ids:ovn-encap-type={usual}"
     )
     own: tuple[str, ...]
     usual: str
@@ -144,7 +145,7 @@ class OtherZone(TunnelProblem, frozen=True):
     evidence = N_('ovn-transport-zones is "{own}" there, and "{others}" on {other}')
     effect = OtherTunnelType.effect
     advice = N_(
-        "Give them a common zone, or remove the zones: kubectl ko vsctl {zoned} remove Open_vSwitch . "
+        "Give them a common zone, or remove the zones: ko-tui --allow-write vsctl {zoned} remove Open_vSwitch . "
         "external_ids ovn-transport-zones"
     )
     own: str
@@ -177,7 +178,7 @@ class NoTunnel(PeerProblem, frozen=True):
 
 
 class TunnelTaken(NoTunnel, frozen=True):
-    advice = N_("Look for a stale tunnel port with the same remote_ip: kubectl ko vsctl {node} show")
+    advice = N_("Look for a stale tunnel port with the same remote_ip: ko-tui vsctl {node} show")
 
 
 class NoRoute(PeerProblem, frozen=True):

@@ -32,9 +32,7 @@ class Unbound(PortProblem, frozen=True):
     many = N_("The ports of {count} pods are not bound to any node")
     brief = N_("no node has this port")
     evidence = N_("it runs on {node}")
-    advice = N_(
-        "Check ovn-controller on {node}: kubectl ko appctl {node} -t ovn-controller connection-status"
-    )
+    advice = N_("Check ovn-controller on {node}: ko-tui appctl {node} -t ovn-controller connection-status")
 
     def affects(self, path: PacketPath) -> bool:
         return path.unbound_port == self.subject.port
@@ -62,7 +60,7 @@ class NodeUnbound(Unbound, frozen=True):
     evidence = ""
     effect = N_("Pods cannot reach the node or leave the cluster through it.")
     advice = N_(
-        "Check that the node has its interface. If not, see the kube-ovn-cni log there. kubectl ko vsctl "
+        "Check that the node has its interface. If not, see the kube-ovn-cni log there. ko-tui vsctl "
         "{node} find Interface external_ids:iface-id={port}"
     )
 
@@ -75,7 +73,8 @@ class Reserved(Unbound, frozen=True):
     brief = N_("its port is reserved for another node")
     evidence = N_("requested-chassis is {requested}")
     advice = N_(
-        "Bind it to its node: kubectl ko nbctl set Logical_Switch_Port {port} options:requested-chassis={node}"
+        "Bind it to its node: ko-tui --allow-write nbctl set Logical_Switch_Port {port} "
+        "options:requested-chassis={node}"
     )
     requested: str
 
@@ -110,7 +109,7 @@ class GatewayUnbound(Unbound, frozen=True):
     brief = ""
     evidence = ""
     effect = N_("Traffic through the gateway is dropped.")
-    advice = N_("Check the gateway nodes of the port: kubectl ko nbctl lrp-get-gateway-chassis {router_port}")
+    advice = N_("Check the gateway nodes of the port: ko-tui nbctl lrp-get-gateway-chassis {router_port}")
     router_port: str
     rules: Sequence[Translation] = ()
 
@@ -127,7 +126,7 @@ class Misplaced(PortProblem, frozen=True):
     evidence = N_("runs on {node}, claimed by {other}")
     effect = N_("Connections fail whenever that node has the port.")
     advice = N_(
-        "Remove the stale interface ({interrupts_traffic}). To find it: kubectl ko vsctl {other} find Interface"
+        "Remove the stale interface ({interrupts_traffic}). To find it: ko-tui vsctl {other} find Interface"
         " external_ids:iface-id={port}"
     )
     other: str
@@ -142,7 +141,7 @@ class OnlyElsewhere(Misplaced, frozen=True):
     title = N_("{name} runs on {node}, but only {other} has an interface for its port")
     effect = PortProblem.effect
     advice = N_(
-        "Remove the stale interface, and recreate the pod ({interrupts_pod}). To find it: kubectl ko vsctl "
+        "Remove the stale interface, and recreate the pod ({interrupts_pod}). To find it: ko-tui vsctl "
         "{other} find Interface external_ids:iface-id={port}"
     )
 
@@ -151,7 +150,7 @@ class ClaimedByStray(Misplaced, frozen=True):
     """No node has the name of the chassis, so no command can run there."""
 
     advice = N_(
-        "Chassis {other} is not a node of this cluster. See what else it has claimed: kubectl ko sbctl show"
+        "Chassis {other} is not a node of this cluster. See what else it has claimed: ko-tui sbctl show"
     )
 
 

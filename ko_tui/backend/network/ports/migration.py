@@ -36,7 +36,8 @@ class NotActivated(PortProblem, frozen=True):
     many = N_("The ports of {count} migrated VMs are blocked on their new nodes")
     brief = N_("its port is blocked after a migration")
     advice = N_(
-        "If the migration is complete: kubectl ko nbctl remove Logical_Switch_Port {port} options activation-strategy"
+        "If the migration is complete: ko-tui --allow-write nbctl remove Logical_Switch_Port {port} "
+        "options activation-strategy"
     )
     awaits: str
 
@@ -123,7 +124,7 @@ class OnTwoNodes(MigrationProblem, frozen=True):
     evidence = N_("{hosts}; no migration is in progress")
     effect = N_("Connections to the VM may fail.")
     advice = N_(
-        "Bind it to the node where the VM runs: kubectl ko nbctl set Logical_Switch_Port {port} "
+        "Bind it to the node where the VM runs: ko-tui --allow-write nbctl set Logical_Switch_Port {port} "
         "options:requested-chassis={host}"
     )
     host: str

@@ -79,7 +79,7 @@ class Disabled(PortProblem, frozen=True):
     brief = N_("its port is disabled")
     evidence = "enabled=false"
     effect = N_("OVN drops all its packets.")
-    advice = N_("Enable it: kubectl ko nbctl {command} {port} enabled")
+    advice = N_("Enable it: ko-tui --allow-write nbctl {command} {port} enabled")
     command: str
 
     def affects(self, path: PacketPath) -> bool:

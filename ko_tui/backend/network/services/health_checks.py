@@ -36,7 +36,7 @@ class Offline(Problem, frozen=True):
     many = N_("OVN's health checks have removed endpoints of {count} Services")
     brief = N_("endpoints fail OVN's health check")
     advice = N_(
-        "Check that these pods accept connections from the health check (src_ip): kubectl ko sbctl find "
+        "Check that these pods accept connections from the health check (src_ip): ko-tui sbctl find "
         "Service_Monitor status=offline"
     )
     addresses: tuple[str, ...]

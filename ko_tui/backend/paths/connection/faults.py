@@ -233,7 +233,7 @@ TUNNEL_NEIGHBOUR = Fault(
     "neighbour",
     WRONG_NEIGHBOUR.brief,
     N_("Open vSwitch on {node} sends tunnel packets for {address} to the MAC address {mac}, not {expected}."),
-    N_("List its neighbours: kubectl ko appctl {node} tnl/neigh/show"),
+    N_("List its neighbours: ko-tui appctl {node} tnl/neigh/show"),
     Verdict.UNKNOWN,  # it may be that of an ARP proxy
 )
 NO_LISTENER = Fault(
@@ -279,5 +279,5 @@ TUNNEL_BRIDGE = Fault(
     "openflow",
     N_("{bridge} drops the tunnel's packets"),
     N_("Bridge {bridge} of {place} drops the tunnel's packets. {why}"),
-    N_("List its flows: kubectl ko ofctl {node} dump-flows {bridge}"),
+    N_("List its flows: ko-tui ofctl {node} dump-flows {bridge}"),
 )

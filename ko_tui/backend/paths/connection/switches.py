@@ -269,7 +269,7 @@ def _advice(trace: DatapathTrace) -> str:
     last = trace.passes[-1]
     if foreign := next(filter(is_foreign, reversed(last.lookups)), None):
         return tr(
-            "If that flow was added by hand, remove it ({interrupts_traffic}). List its table: kubectl ko ofctl"
+            "If that flow was added by hand, remove it ({interrupts_traffic}). List its table: ko-tui ofctl"
             " {node} dump-flows {bridge} table={table}",
             node=last.node,
             bridge=foreign.bridge,

@@ -140,7 +140,7 @@ def no_dhcp(trace: TracedPacket, model: Model) -> Finding | None:
         Verdict.UNKNOWN,
         tr("OVN does not answer DHCP requests of this port."),
         tr(
-            "Check that the port has DHCP options (enableDHCP of subnet {subnet}): kubectl ko nbctl get "
+            "Check that the port has DHCP options (enableDHCP of subnet {subnet}): ko-tui nbctl get "
             "Logical_Switch_Port {port} dhcpv{family}_options",
             port=source.lsp,
             family=packet.family,

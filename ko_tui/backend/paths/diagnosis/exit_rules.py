@@ -77,7 +77,7 @@ def _rerouted_out(verdict: Verdict | None, router: str, policy: Stage) -> Findin
         ),
         tr(
             "Exclude pod and node addresses from the match of that route (spec.policyRoutes of the Vpc). List"
-            " the routes: kubectl ko nbctl lr-policy-list {router}",
+            " the routes: ko-tui nbctl lr-policy-list {router}",
             router=router,
         ),
     )
@@ -107,7 +107,7 @@ def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
             ),
             tr(
                 "Add a more specific route to {address}, or narrow that route (spec.staticRoutes of the Vpc). "
-                "List the routes: kubectl ko nbctl lr-route-list {router}",
+                "List the routes: ko-tui nbctl lr-route-list {router}",
                 router=router,
                 address=packet.ip_dst,
             ),
@@ -121,7 +121,7 @@ def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
             address=packet.ip_dst,
         ),
         tr(
-            "Add an SNAT rule, or a route to the pod outside the cluster. List the rules: kubectl ko nbctl "
+            "Add an SNAT rule, or a route to the pod outside the cluster. List the rules: ko-tui nbctl "
             "lr-nat-list {router}",
             router=router,
         ),

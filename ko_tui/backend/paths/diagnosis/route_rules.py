@@ -246,7 +246,7 @@ def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
                 node=source.node,
             ),
             tr(
-                "kube-ovn-controller creates this policy: check its log. List them: kubectl ko nbctl "
+                "kube-ovn-controller creates this policy: check its log. List them: ko-tui nbctl "
                 "lr-policy-list {router}",
                 router=router,
             ),
@@ -291,8 +291,8 @@ def _why_not_in_group(trace: TracedPacket, model: Model, router: str, group: str
                 router=router,
             ),
             tr(
-                "Check that the router has a port to the pod's gateway, and a policy for {address}: kubectl ko "
-                "nbctl show {router}; kubectl ko nbctl lr-policy-list {router}",
+                "Check that the router has a port to the pod's gateway, and a policy for {address}: ko-tui "
+                "nbctl show {router}; ko-tui nbctl lr-policy-list {router}",
                 router=router,
                 address=address,
             ),

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from operator import attrgetter
-from typing import Literal, get_args
+from typing import Literal
 
 from msgspec import Struct, field
 
@@ -27,7 +27,6 @@ from ko_tui.i18n import N_, english
 from ko_tui.util.bit_masks import merge_masks
 
 Grouping = Literal["namespace", "subnet", "node", "pod"]
-GROUPINGS: tuple[Grouping, ...] = get_args(Grouping)
 _GROUP_OF: Mapping[Grouping, Callable[[Endpoint], str]] = {
     "namespace": attrgetter("namespace"),
     "subnet": attrgetter("switch"),

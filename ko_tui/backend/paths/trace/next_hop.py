@@ -263,7 +263,7 @@ def _router_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
                 "The gateway of {switch} is on a physical network, and not in the databases.",
                 switch=source.switch,
             ),
-            tr("Check the Subnet's VPC and kubectl ko nbctl show; or give the gateway's MAC address."),
+            tr("Check the Subnet's VPC and ko-tui nbctl show; or give the gateway's MAC address."),
         )
     if router is None:
         raise NoDestinationMacError(
@@ -272,7 +272,7 @@ def _router_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
                 switch=source.switch,
                 name=name,
             ),
-            tr("Check the Subnet's VPC and kubectl ko nbctl show; or give the gateway's MAC address."),
+            tr("Check the Subnet's VPC and ko-tui nbctl show; or give the gateway's MAC address."),
         )
     if source.kind != "node" and router.name == name:
         _check_gateway(cluster, source, _gateway_for(source, address), name)

@@ -103,7 +103,7 @@ class _Walk:
         """Return the finding that a node's flows differ from the southbound database at the current stage."""
         next_step = tr(
             "Check in Status whether ovn-controller is connected and up to date there, and read its "
-            "log. The exact flows: kubectl ko ofctl {node} dump-flows br-int table={table}",
+            "log. The exact flows: ko-tui ofctl {node} dump-flows br-int table={table}",
             node=node,
             table=table,
         )

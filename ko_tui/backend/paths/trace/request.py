@@ -14,9 +14,11 @@ from typing import Any, Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.model.names.application_errors import as_destination
 from ko_tui.backend.model.names.syntax import (
     from_dns_name,
     hostname_of,
+    is_unquoted_error,
     is_url,
     join_kinds,
     namespace_of,
@@ -239,17 +241,23 @@ def parse_other(text: str, first: TraceRequest) -> TraceRequest:
 
 def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceRequest:
     """Return the request that the words of a line describe. A single word is a whole line. Raises UsageError."""
-    words = _split_line(words[0]) if len(words) == 1 else words
-    words = [f"family={word}" if word in ("-4", "-6") else word for word in words]
-    parts = (
-        part for word in words if not _is_setting(word) for part in _ARROW.split(word) if part or not word
-    )
-    positional = join_kinds([part for part in parts if part != "to"], 2)
+    positional, settings = connection_words(words)
     if len(positional) < 2:
         raise _missing_endpoint(positional)
     source, target, *rest = positional
-    settings = (_parse_setting(word) for word in words if _is_setting(word))
-    return with_settings(parse_connection(source, target, rest, namespace=namespace), dict(settings))
+    request = parse_connection(source, target, rest, namespace=namespace)
+    return with_settings(request, dict(map(_parse_setting, settings)))
+
+
+def connection_words(words: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return the endpoints with the protocol and port, and the settings. An error becomes its destination."""
+    if len(words) == 1 and not is_unquoted_error(words[0].split()):
+        words = _split_line(words[0])
+    words = [f"family={word}" if word in ("-4", "-6") else as_destination(word) for word in words]
+    parts = (
+        part for word in words if not _is_setting(word) for part in _ARROW.split(word) if part or not word
+    )
+    return join_kinds([part for part in parts if part != "to"], 2), list(filter(_is_setting, words))
 
 
 def parse_connection(
@@ -292,7 +300,7 @@ def _is_setting(word: str) -> bool:
 
 
 def _missing_endpoint(given: Sequence[str]) -> UsageError:
-    if given and given[0].startswith("svc/"):
+    if given and (given[0].startswith("svc/") or is_url(given[0])):
         return UsageError(
             tr("Missing source."),
             tr("Put it before the destination, such as: default/client {given}", given=given[0]),

@@ -233,7 +233,7 @@ def _missing_parts(text: str, bridges: Sequence[Entity], tunnels: Sequence[Entit
     elif is_whole_node and not tunnels:
         yield tr(
             "No tunnel: overlay pods here cannot reach other nodes. If the cluster has several nodes, check"
-            " their chassis: kubectl ko sbctl show"
+            " their chassis: ko-tui sbctl show"
         )
 
 

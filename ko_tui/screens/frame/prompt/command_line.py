@@ -1,150 +1,221 @@
-"""Run what was typed on the ``:`` line."""
+"""Run what was typed on the ``:`` line. A command of the shell is read by the parser of the shell."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+import os
+import shlex
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
 
-from ko_tui.backend.paths.trace.request import check_request, parse_words
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.tool_calls import TOOLS
+from ko_tui.backend.commands.query import Frontend, Write
+from ko_tui.backend.model.names.application_errors import error_target
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.global_options import COMMON_OPTIONS
+from ko_tui.i18n import for_shell, tr
+from ko_tui.queries import QUERIES
+from ko_tui.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.render.folding import FRAME
-from ko_tui.render.lines import Line, plain
-from ko_tui.screens.frame.demo_guide import GuidedScreen, note_results
-from ko_tui.screens.frame.prompt.command_routes import INLINE_COMMANDS, SHELL_COMMANDS, find_route
-from ko_tui.screens.frame.prompt.command_words import (
-    SCREEN_FLAGS,
-    GivenWords,
-    read_words,
-    split_words,
-    trace_line,
-)
-from ko_tui.screens.frame.prompt.inline_query import run_inline
+from ko_tui.screens.frame.prompt.advice import needs_shell
+from ko_tui.screens.frame.prompt.command_routes import find_route
+from ko_tui.screens.frame.prompt.inline_query import help_lines
+from ko_tui.screens.frame.prompt.session_options import check_session_options, session_options_in
+from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.registry import every_command, make_screen
+from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from ko_tui.screens.frame.base import BaseScreen
+    from ko_tui.screens.frame.prompt.command_prompt import TypedCommand
 
-    from textual.app import App
-    from textual.dom import DOMNode
-
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.frame.navigator import Navigator
+_OPTION = regex(r"--?[A-Za-z][\w-]*(?:=.*)?")
+_HELP = {"-h", "--help"}
+_LISTS = ("pods", "drops", "changes")  # their screens also take /FILTER
 
 
-class CommandHost(GuidedScreen, Protocol):
-    """What a command needs of the screen where it was typed."""
+def run_typed(screen: BaseScreen, typed: TypedCommand) -> None:
+    """Run a line that was typed on a screen. Raises UsageError for words that its command does not take."""
+    name = query_name(typed.name, typed.command)
+    if not name and error_target(typed.line):  # not kept in the history: a URL can contain a password
+        _run_query(screen, typed._replace(before=[], args=shlex.quote(typed.line)), "explain")
+        return
+    if not (name or typed.command or needs_shell(typed.name)):
+        _run_other(screen, typed)
+        return
+    if not error_target(typed.line):
+        screen.ko.command_history.add(typed.line)
+    if needs_shell(f"{typed.name} {typed.args}") and (
+        typed.args or typed.command is None
+    ):  # log is also :logs
+        _show_shell_line(screen, typed)
+    elif name and (typed.args or typed.before or typed.command is None):
+        _run_query(screen, typed, name)
+    elif typed.command is not None:
+        _run_screen_command(screen, typed, typed.command)
 
-    @property
-    def app(self) -> App[Any]: ...
-    @property
-    def run_task(self) -> Callable[..., object]: ...
-    @property
-    def navigator(self) -> Navigator: ...
-    def show_text(self, title: str, *, lines: Sequence[Line] | None = None) -> None: ...
+
+def query_name(name: str, command: Command | None) -> str:
+    """Return the command of the shell for a name after ``:``, such as ``pods`` for ``po``; "" if there is none."""
+    return next((each for each in (name, *(command.colon if command else ())) if each in QUERIES), "")
 
 
-def run_command(screen: CommandHost, node: DOMNode, command: Command, name: str, words: str) -> None:
-    """Run a command of ``node``, typed as ``name`` and ``words``. Raises UsageError for words that it does not take."""
+def _run_other(screen: BaseScreen, typed: TypedCommand) -> None:
+    """Handle a line without a command that works here."""
+    if typed.name == "help" and typed.args in QUERIES:
+        screen.run_line(f"--help {typed.args}")
+    elif typed.name == "help" or _HELP & set(typed.before):
+        screen.app_commands.action_help()
+    elif not typed.name:
+        _run_query(screen, typed, "status")
+    elif view := next((view for view, command in every_command() if typed.name in command.colon), ""):
+        screen.notices.show(tr(":{name} works on this view: {place}", name=typed.name, place=view), "bad")
+    else:
+        screen.notices.show(tr("Unknown command: {name}. Press ? for help.", name=typed.name), "bad")
+
+
+def _run_screen_command(screen: BaseScreen, typed: TypedCommand, command: Command) -> None:
+    takes_options = command.id == "go.console" or not command.id.startswith(("go.", "app."))
+    _refuse_options(typed, [] if takes_options else split_words(split_filter(typed.args)[0]))
+    handler = getattr(typed.node, f"take_{command.does}", None)
     if command.id.startswith("go."):
-        _open_screen(screen, command.id.removeprefix("go."), name, words)
-        return
-    if command.id == "app.quit":
+        _visit(screen, typed, command.id.removeprefix("go."), typed.args)
+    elif command.id == "app.quit":
         screen.app.exit(0)
-        return
-    handler = getattr(node, f"take_{command.does}", None)
-    if handler is not None and (words or command.does in ("pick_theme", "pick_context")):
-        if command.id.startswith("app."):
-            read_words("", words, name)
-        handler(words)
-    elif not words:
-        action = screen.app.run_action(command.does, default_namespace=node)
+    elif handler is not None and (typed.args or command.does in ("pick_theme", "pick_context")):
+        handler(typed.args)
+    elif typed.args:
+        raise UsageError(tr(":{command} takes no arguments: {words}", command=typed.name, words=typed.args))
+    else:
+        action = screen.app.run_action(command.does, default_namespace=typed.node)
         screen.app.run_worker(screen.ko.key_order.holding(action), exit_on_error=False)
-    elif name in INLINE_COMMANDS:
-        _show_inline(screen, name, f"{name} {words}")
-    elif name in SHELL_COMMANDS:  # log is also short for :logs
-        _show_shell_line(screen, name, f"{name} {words}")
+
+
+def _refuse_options(typed: TypedCommand, words: Sequence[str]) -> None:
+    if options := list(filter(_OPTION.fullmatch, [*typed.before, *words])):
+        raise UsageError(
+            tr(":{command} does not take {option}.", command=typed.name, option=" ".join(options))
+        )
+
+
+def _visit(screen: BaseScreen, typed: TypedCommand, mode: str, args: str) -> None:
+    """Open a mode. A slash alone shows all rows, which its key does not."""
+    if typed.name in KINDS_BY_NAME:
+        args = f"-k {KINDS_BY_NAME[typed.name]} {args}".strip()
+    screen.navigator.begin_visit(mode, args or ("/" if mode in ("pods", "changes") else ""))
+
+
+def _run_query(screen: BaseScreen, typed: TypedCommand, name: str) -> None:
+    words, filter_text = _words_and_filter(typed, name)
+    if _HELP & {*typed.before, *(() if name in TOOLS else words)}:
+        screen.show_text(typed.line, lines=help_lines(name, screen.app.size.width - FRAME))
+        return
+    if name not in TOOLS and {"|", ">", ">>"} & set(words) and not error_target(typed.args):
+        raise UsageError(
+            tr("Pipes and redirections need a shell."), tr("Omit them. To write a file, use :save.")
+        )
+    command = CommandLineParser(name).parse_command(typed.before, words, _NoticeFrontend(screen))
+    session = screen.ko.session_holder.present or screen.session
+    if _writes(command):
+        _show_shell_line(screen, typed)
+    elif session is None and session_options_in(command):
+        screen.run_task(
+            "open", lambda *_: None, lambda _: screen.run_line(typed.line), label=tr("connecting")
+        )
     else:
-        raise UsageError(tr(":{command} takes no arguments: {words}", command=name, words=words))
+        if session is not None:
+            check_session_options(command, session)
+        _open(screen, typed, command, filter_text)
 
 
-def run_word(screen: CommandHost, name: str, text: str) -> None:
-    """Run a line whose first word is not a command of this screen. Raises UsageError for its options."""
-    route = find_route(text)
-    other_view = next((view for view, command in every_command() if name in command.colon), "")
-    if route is not None:
-        screen.ko.command_history.add(text)
-        if route[0] != "console":
-            read_words("", text, name)
-        screen.navigator.begin_visit(*route)
-    elif name in INLINE_COMMANDS and (not other_view or text != name):
-        screen.ko.command_history.add(text)
-        if name == "reach" and (given := read_words(name, text.removeprefix(name))).rest:
-            open_reach(screen, given)
-        else:
-            _show_inline(screen, name, text)
-    elif name in SHELL_COMMANDS:
-        _show_shell_line(screen, name, text)
-    elif other_view:
-        screen.notices.show(tr(":{name} works on this view: {place}", name=name, place=other_view), "bad")
+def _words_and_filter(typed: TypedCommand, name: str) -> tuple[list[str], str]:
+    """Return the words for the parser, and the filter of a list. Without options, that needs no slash."""
+    text, filter_text = split_filter(typed.args) if name in _LISTS else (typed.args, "")
+    words = split_words(text)
+    if words[-1:] and words[-1] in (option.flag for option in COMMON_OPTIONS if option.metavar == "FILE"):
+        return split_words(typed.args), ""  # the slash begins a path
+    is_text = (name == "drops" and words) or (name == "pods" and words[1:])
+    if is_text and not any(map(_OPTION.fullmatch, words)):
+        return [], typed.args
+    return words or (["status"] if name in ("nb", "sb") else []), filter_text
+
+
+def _writes(command: ParsedCommand) -> bool:
+    """Return whether a command needs a shell because it may write. The console confirms the calls of tools itself."""
+    if command.name in TOOLS:
+        return False
+    if command.options.allow_write or any(isinstance(need, Write) for need in command.query.needs()):
+        return True
+    return needs_shell(f"{command.name} {getattr(command.query, 'action', '')}")
+
+
+def _open(screen: BaseScreen, typed: TypedCommand, command: ParsedCommand, filter_text: str) -> None:
+    """Open the screen of a command if that honours all of it, and otherwise its output."""
+    query: Any = command.query
+    if command.name in TOOLS:
+        screen.navigator.begin_visit("console", f"{command.name} {typed.args}".strip())
+    elif route := find_route(command):
+        mode, args = route
+        separator = " /" if filter_text and mode != "pods" else " "
+        _visit(screen, typed, mode, f"{args}{separator}{filter_text}".strip())
+    elif filter_text or KINDS_BY_NAME.get(typed.name, "pod") != "pod":
+        raise UsageError(tr(":{command} does not take {option}.", command=typed.name, option=typed.args))
+    elif command.name == "reach" and _has_reach_screen(command, query):
+        _open_reach(screen, replace(query, namespace=command.namespace))
+    elif command.name == "explain":
+        _explain(screen, command, query)
     else:
-        screen.notices.show(tr("Unknown command: {name}. Press ? for help.", name=name), "bad")
+        screen.app.push_screen(make_screen("output", screen.mode, command))
 
 
-def _show_shell_line(screen: CommandHost, name: str, text: str) -> None:
+def _explain(screen: BaseScreen, command: ParsedCommand, query: Any) -> None:
+    is_term_or_file = not query.is_archive and (" " not in query.file or os.path.lexists(query.file))
+    if is_term_or_file and command.sets_only("file"):
+        screen.inspector.take_explain(query.file)
+    else:
+        command = command._replace(query=replace(query, has_cluster=True))
+        screen.app.push_screen(make_screen("output", screen.mode, command))
+
+
+def _has_reach_screen(command: ParsedCommand, query: Any) -> bool:
+    return bool(query.words or query.sources) and command.sets_only(
+        "namespace", "words", "sources", "selector", "all", "all_nodes"
+    )
+
+
+def _open_reach(screen: BaseScreen, query: Any) -> None:
+    if not query.words:
+        screen.app.push_screen(make_screen("open ports", None, given=query))
+        return
+    default = screen.session.default_namespace if screen.session is not None else "default"
+    request = replace(query.typed_request(), namespace=query.namespace or default)
+    screen.app.push_screen(
+        make_screen("open ports" if request.is_for_all_ports else "reached", request, given=query)
+    )
+
+
+def _show_shell_line(screen: BaseScreen, typed: TypedCommand) -> None:
     """Show a line for a shell with the options of the open cluster, which may not be the current context."""
     cluster = screen.ko.session_holder.present or screen.session
     if cluster is not None and cluster.live:
-        command = cluster.options.add_cluster_flags(f"ko-tui {text}")
-        screen.notices.warn(tr("This command runs only in a shell: {command}", command=command))
-    elif name == "snapshot":  # also shows and redacts a file
+        line = " ".join(filter(None, ["ko-tui", shlex.join(typed.before), typed.name, typed.args]))
+        text = tr(
+            "This command runs only in a shell: {command}", command=cluster.options.add_cluster_flags(line)
+        )
+        screen.notices.show_line([(for_shell(text), "warn")])
+    elif typed.name in ("snapshot", "mcp") or typed.name not in QUERIES:
         screen.notices.warn(tr("This command runs only in a shell."))
     else:
         screen.notices.warn(tr("This command runs only in a shell, on a live cluster."))
 
 
-def _show_inline(screen: CommandHost, name: str, text: str) -> None:
-    holder = screen.ko.session_holder
-    columns = screen.app.size.width - FRAME
+class _NoticeFrontend(Frontend):
+    """Shows the notes of the parser, also on the screen that the command opens."""
 
-    def run(session: Cluster, cancel: Cancel) -> list[Line]:
-        return run_inline(split_words(text), holder.present or session, columns, session, cancel)
+    def __init__(self, screen: BaseScreen) -> None:
+        self._screen = screen
 
-    def show(lines: list[Line]) -> None:
-        note_results(screen, [plain(line) for line in lines[:1]])
-        screen.show_text(text, lines=lines)
-
-    screen.run_task("inline", run, show, label=name, opens_screen=True)
-
-
-def _open_screen(screen: CommandHost, mode: str, name: str, words: str) -> None:
-    if mode == "console":  # its words are those of a tool
-        screen.navigator.begin_visit(mode, words)
-        return
-    given = read_words(mode, words, name)
-    screen.navigator.begin_visit(mode, _screen_words(mode, name, words, given))
-
-
-def _screen_words(mode: str, name: str, words: str, given: GivenWords) -> str:
-    """Return the words as the screen of a mode reads them. A slash alone shows all rows, which its key does not."""
-    if mode == "pods":
-        kind = {"-k": [KINDS_BY_NAME[name]]} if name in KINDS_BY_NAME else {}
-        return str(GivenWords({**kind, **given.options}, given.rest.removeprefix("/"))) or "/"
-    if mode == "trace":
-        return trace_line(given)
-    if mode == "changes":
-        return words or "/"
-    return words if mode in SCREEN_FLAGS and mode != "status" else given.rest
-
-
-def open_reach(screen: CommandHost, given: GivenWords) -> None:
-    """Open the sources that reach ``DESTINATION [PROTOCOL] [PORT]``. Raises UsageError."""
-    if option := min(given.options.keys() & {"--to", "--by"}, default=""):
-        raise UsageError(
-            tr("{option} is for the table of all Services. Omit the destination.", option=option)
-        )
-    default = screen.session.default_namespace if screen.session is not None else "default"
-    request = parse_words(["everybody", *given.rest.split()], namespace=given.value("-n") or default)
-    name = "open ports" if request.is_for_all_ports else "reached"
-    screen.app.push_screen(make_screen(name, check_request(request), given=given))
+    def note(self, text: str) -> None:
+        self._screen.notify(text, severity="warning", markup=False)

@@ -21,6 +21,7 @@ class TypedCommand(NamedTuple):
     """
 
     line: str
+    before: list[str]  # the options before the name
     name: str
     args: str
     command: Command | None
@@ -39,16 +40,17 @@ def open_command_prompt(screen: ContentScreen, text: str = "") -> None:
 
 def parse_command(screen: ContentScreen, line: str) -> TypedCommand | None:
     """Return the command of a line, which may be pasted from a shell; None for an empty line."""
-    line = line.strip().removeprefix("ko-tui ").removeprefix("kubectl ko ").lstrip()
-    name, _, args = line.partition(" ")
-    if not name:
+    from ko_tui.screens.frame.prompt.words import split_command  # the first paint must not wait for it
+
+    line = line.strip()
+    if not line:
         return None
-    aliases = screen.ko.settings.aliases
-    if name in aliases:
-        name, _, args = f"{aliases[name]} {args}".strip().partition(" ")
-        line = f"{name} {args}"
+    before, name, args = split_command(line)
+    if alias := screen.ko.settings.aliases.get(name):
+        more, name, args = split_command(f"{alias} {args}")
+        before += more
     available = commands_here(screen)
     command = by_colon(name, [command for _, command in available]) or by_colon(name, EVERYWHERE)
     nodes = {declared.id: node for node, declared in available}
     node = nodes.get(command.id, screen) if command is not None else screen
-    return TypedCommand(line, name, args.strip(), command, node)
+    return TypedCommand(line, before, name, args, command, node)

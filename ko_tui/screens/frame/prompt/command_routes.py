@@ -1,36 +1,102 @@
-"""Which screen serves a command of the command line that is typed on the ``:`` line."""
+"""Which screen serves a parsed command. If it sets a field that its screen lacks, the output is shown instead."""
 
 from __future__ import annotations
 
-from ko_tui.backend.access.cluster.tool_calls import TOOLS
-from ko_tui.queries import QUERIES
-from ko_tui.util.regex import regex
-from ko_tui.widgets.commands import EVERYWHERE, by_colon
+import shlex
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any
 
-PROGRAM_PREFIX = regex(r"^(?:kubectl[ -]ko|ko-tui)\s+")  # of a line that was copied from a shell
-_DATABASES = ("nb", "sb")
+from ko_tui.backend.commands.query_fields import query_words
+from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS, WORKLOADS, parse_resource
+from ko_tui.ovn.packet import is_address, split_port
 
-SHELL_COMMANDS = (*_DATABASES, "reload", "perf", "log", "cleanup", "snapshot")
-"""The commands that change the cluster or write files. Unless they have a route, they run only in a shell."""
-ROUTED_COMMANDS = (*_DATABASES, *TOOLS)
-"""The commands that a screen of another name serves."""
-INLINE_COMMANDS = tuple(
-    name
-    for name, command in QUERIES.items()
-    if command.renderer
-    and name not in (*ROUTED_COMMANDS, *SHELL_COMMANDS)
-    and by_colon(name, EVERYWHERE) is None
-)
-"""The commands without a screen: their query runs, and its lines are shown."""
+if TYPE_CHECKING:
+    from ko_tui.query_parser import ParsedCommand
+
+Route = tuple[str, str] | None
+"""A mode, and the text for ``apply_args`` of its screen."""
+_PACKET_FIELDS = ("backend", "ct", "select_id", "engine")
 
 
-def find_route(line: str) -> tuple[str, str] | None:
-    """Return the mode that serves a line of one of ROUTED_COMMANDS, with its arguments; None if there is none."""
-    line = PROGRAM_PREFIX.sub("", line.strip())
-    name, _, args = line.partition(" ")
-    if name in TOOLS:
-        return "console", line
-    action = args.strip().partition(" ")[0]
-    if name in _DATABASES and action in ("", "status", "dbstatus"):
-        return "status", ""
-    return None
+def find_route(command: ParsedCommand) -> Route:
+    """Return the screen that honours all options of a command; None if there is none."""
+    route = _ROUTES.get(command.name)
+    return route(command, command.query) if route else None
+
+
+def _status(command: ParsedCommand, query: Any) -> Route:
+    return ("status", "") if command.sets_only("watch") else None
+
+
+def _database(command: ParsedCommand, query: Any) -> Route:
+    return ("status", "") if command.sets_only("action") else None
+
+
+def _pods(command: ParsedCommand, query: Any) -> Route:
+    resource = parse_resource(query.pods, "")
+    if resource and resource.kind in (*WORKLOADS, "Pod"):  # the filter of the screen takes only text
+        return None
+    if not command.sets_only("namespace", "pods", "by", "problems", "selector"):
+        return None
+    namespace = ["-n", command.namespace] if command.namespace else []
+    return "pods", f"{shlex.join([*namespace, *query_words(query, without='pods')])} {query.pods}".strip()
+
+
+def _changes(command: ParsedCommand, query: Any) -> Route:
+    is_honoured = command.sets_only("namespace", "object", "since", "all", "effects")
+    return ("changes", command.arguments) if is_honoured else None
+
+
+def _drops(command: ParsedCommand, query: Any) -> Route:
+    return ("drops", command.arguments) if command.sets_only("watch", "all") else None
+
+
+def _tcpdump(command: ParsedCommand, query: Any) -> Route:
+    is_honoured = command.sets_only("namespace", "endpoint", "filter", "also", "count", "seconds", "write")
+    return ("tcpdump", command.arguments) if is_honoured else None
+
+
+def _trace(command: ParsedCommand, query: Any) -> Route:
+    """Return the form with the line of a packet, in which ``--ct new`` is ``ct=new``."""
+    from ko_tui.backend.paths.trace.request import connection_words  # only a trace needs it
+
+    if not command.sets_only("namespace", "words", "verbose", *_PACKET_FIELDS):
+        return None
+    words = list(query.words)
+    if words[:1] in (["from"], ["to"], ["edit"], ["only"]):  # these only fill in the form
+        words[1:2] = (qualified(word, command.namespace) for word in words[1:2])
+        return "trace", " ".join([*words, *_settings(query)])
+    positional, settings = connection_words(words)
+    positional[:2] = (qualified(word, command.namespace) for word in positional[:2])
+    return "trace", shlex.join([*positional, *settings, *_settings(query)])
+
+
+def _settings(query: Any) -> list[str]:
+    values = {name: getattr(query, name) for name in _PACKET_FIELDS} | {"ct": ";".join(query.ct)}
+    return [f"{name}={value}" for name, value in values.items() if value]
+
+
+def qualified(endpoint: str, namespace: str) -> str:
+    """Return a pod, workload or Service with a namespace, unless that is ""; any other endpoint as it is."""
+    kind, _, name = endpoint.rpartition("/")
+    is_dns_name = not kind and "." in name.partition("@")[0]
+    if (
+        not namespace
+        or is_address(split_port(endpoint)[0])
+        or is_dns_name
+        or kind not in ("", *KINDS_BY_ALIAS)
+    ):
+        return endpoint
+    return f"{kind}/{namespace}/{name}".removeprefix("/")
+
+
+_ROUTES: Mapping[str, Callable[[ParsedCommand, Any], Route]] = {
+    "status": _status,
+    "nb": _database,
+    "sb": _database,
+    "pods": _pods,
+    "changes": _changes,
+    "drops": _drops,
+    "tcpdump": _tcpdump,
+    "trace": _trace,
+}

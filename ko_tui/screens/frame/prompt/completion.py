@@ -6,25 +6,27 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.commands.query_fields import query_fields
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.paths.trace.default_port import NAMED_PORTS
 from ko_tui.backend.paths.trace.request import SETTINGS
 from ko_tui.catalog import read_texts
+from ko_tui.global_options import COMMON_OPTIONS
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.glossary import term_names
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.queries import QUERIES
-from ko_tui.query_loader import load_query
+from ko_tui.query_parser import CommandLineParser
 from ko_tui.screens.console.completion import Suggestion, complete_tool_call
-from ko_tui.screens.frame.prompt.command_routes import INLINE_COMMANDS, ROUTED_COMMANDS, find_route
-from ko_tui.screens.frame.prompt.command_words import option_names
+from ko_tui.screens.frame.prompt.advice import needs_shell
+from ko_tui.screens.frame.prompt.command_line import query_name
 from ko_tui.screens.frame.prompt.completion_names import request_names
 from ko_tui.screens.frame.prompt.file_names import complete_path
 from ko_tui.screens.registry import commands_here
 from ko_tui.screens.trace.fields import BY_NAME
 from ko_tui.util.regex import regex
-from ko_tui.widgets.commands import Command, by_colon
+from ko_tui.widgets.commands import EVERYWHERE, Command, by_colon
 from ko_tui.widgets.prompt import Completer
 
 if TYPE_CHECKING:
@@ -61,8 +63,7 @@ def _complete(
     if _FILE_FOLLOWS.fullmatch(before.strip()):
         return [(f"{before} {path}", "file") for path in complete_path(last)]
     if command is None:
-        is_tool_call = find_route(text) == ("console", text)
-        return complete_tool_call(text, screen.ko.completion_names) if is_tool_call else ()
+        return complete_tool_call(text, screen.ko.completion_names) if name in TOOLS else ()
     if command.complete == "file":
         terms = [(f"{name} {term}", "term") for term in _terms(command, args)]
         return terms + [(f"{name} {file}", "file") for file in _files(command, args, file_suffixes)]
@@ -82,18 +83,19 @@ def _screen_commands(commands: Sequence[Command], typed: str) -> list[Suggestion
 
 def _query_commands(typed: str) -> list[Suggestion]:
     """Return the commands of the command line that have no screen command of their name; none for an empty line."""
-    names = (*ROUTED_COMMANDS, *INLINE_COMMANDS) if typed else ()
+    names = [name for name in QUERIES if typed and not needs_shell(name) and not by_colon(name, EVERYWHERE)]
     return [(f"{name} ", tr(QUERIES[name].summary)) for name in names if name.startswith(typed)]
 
 
 def _options(name: str, command: Command | None, typed: str) -> list[str]:
     """Return the options of a command that begin with a word; none unless it begins with a dash."""
-    if not typed.startswith("-"):
+    name = query_name(name, command)
+    if not typed.startswith("-") or not name or name in TOOLS:
         return []
-    if name in INLINE_COMMANDS:
-        fields = (field for field in query_fields(load_query(QUERIES[name])) if not field.parameter.hidden)
-        return [flag for field in fields for flag in field.flags if flag.startswith(typed)]
-    return option_names(command.id.removeprefix("go."), typed) if command else []
+    parser = CommandLineParser(name)
+    omitted = {option.flag for option in COMMON_OPTIONS if not option.short}
+    omitted.update(*(field.flags for field in query_fields(parser.query_type) if field.parameter.hidden))
+    return sorted(flag for flag in parser.flags if flag.startswith(typed) and flag not in omitted)
 
 
 def _terms(command: Command, typed: str) -> list[str]:

@@ -222,7 +222,7 @@ def test_the_rows_of_a_missing_subnet_are_not_to_be_removed_while_they_have_port
     drift = row_differences(cluster.session)
     findings = cluster_findings(drift, {}, "kube-system")
     assert "drift.deleted_owner" in {finding.key for finding in findings}
-    assert not [finding.next_step for finding in findings if "kubectl ko nbctl" in finding.next_step]
+    assert not [finding.next_step for finding in findings if " nbctl " in finding.next_step]
 
 
 def test_a_fip_on_a_port_that_does_not_exist(shared: ChangedCluster) -> None:

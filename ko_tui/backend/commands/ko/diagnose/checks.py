@@ -30,6 +30,7 @@ from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet, unread
+from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.logs import node_messages
 from ko_tui.errors import UsageError
@@ -55,6 +56,8 @@ def diagnose(
     With ``probes``, the pingers send packets, also to ``targets`` (written as for IPPorts). ``on_checks`` gets the
     checks as they finish. Raises UsageError if the target does not exist or is malformed.
     """
+    if resource := {"node": NODES, "subnet": SUBNETS}.get(scope):
+        target = whole_name(cluster, resource, target)
     report = Report(_title(scope, target))
     silent = UnresponsiveNodes()
 

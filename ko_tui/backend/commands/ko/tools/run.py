@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Unpack
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, ComponentNotFoundError, tool_container
 from ko_tui.backend.access.cluster.runner import CommandRun
@@ -11,8 +13,9 @@ from ko_tui.backend.access.cluster.tool_calls import ToolCall, appctl_target
 from ko_tui.backend.access.guard.arguments import RefusedError
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.access.source import ExecError, ExecOptions, NotInSnapshotError, PodRef
+from ko_tui.backend.access.source import NODES, ExecError, ExecOptions, NotInSnapshotError, PodRef
 from ko_tui.backend.model.names.name_suggestions import require_node
+from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -44,13 +47,20 @@ def container_of(cluster: Cluster, call: ToolCall) -> PodRef:
         return cluster.leader(place).pod
     if place != "node":
         return _interconnection_leader(cluster, place)
+    try:
+        return _node_container(cluster, call)
+    except ComponentNotFoundError:
+        node = call.node if call.decision.writes else whole_name(cluster, NODES, call.node)
+        if node != call.node:
+            return _node_container(cluster, replace(call, node=node))
+        require_node(cluster, node)
+        raise
+
+
+def _node_container(cluster: Cluster, call: ToolCall) -> PodRef:
     if call.tool.word == "appctl" and _CENTRAL_TARGET.search(appctl_target(call.argv)):
         return _central_container(cluster, call.node)
-    try:
-        return cluster.ovs(call.node)
-    except ComponentNotFoundError:
-        require_node(cluster, call.node)
-        raise
+    return cluster.ovs(call.node)
 
 
 def _interconnection_leader(cluster: Cluster, database: str) -> PodRef:

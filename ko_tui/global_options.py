@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from types import SimpleNamespace
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ko_tui.i18n import LANGUAGES, N_
+from ko_tui.i18n import LANGUAGES, N_, tr
+
+if TYPE_CHECKING:
+    from ko_tui.util.arguments import GroupedParser
 
 
 class GlobalOption(NamedTuple):
@@ -30,12 +33,16 @@ class GlobalOption(NamedTuple):
     def takes_value(self) -> bool:
         return bool(self.metavar or self.choices)
 
+    @property
+    def dest(self) -> str:
+        """The name of its value among the parsed options."""
+        return self.attribute or self.flag.removeprefix("--").replace("-", "_")
+
     def settings(self) -> dict[str, Any]:
         """Return the keyword arguments for argparse's ``add_argument``, without the help."""
-        dest = self.attribute or self.flag.removeprefix("--").replace("-", "_")
         if not self.takes_value:
-            return {"dest": dest, "action": "store_true", "default": False}
-        settings = {"dest": dest, "metavar": self.metavar or None, "choices": self.choices or None}
+            return {"dest": self.dest, "action": "store_true", "default": False}
+        settings = {"dest": self.dest, "metavar": self.metavar or None, "choices": self.choices or None}
         return settings | (
             {"action": "append", "default": []} if self.repeated else {"default": self.default}
         )
@@ -199,3 +206,10 @@ def _marked(args: Sequence[str], options: Sequence[GlobalOption]) -> Iterator[tu
     for arg in args:
         yield arg, is_value or arg.partition("=")[0] in takes_value
         is_value = not is_value and takes_value.get(arg, False)
+
+
+def add_global_options(parser: GroupedParser, options: Iterable[GlobalOption]) -> None:
+    """Add options to a parser, each under its heading. A command keeps its own flags, such as ``tcpdump -A``."""
+    for option in options:
+        flags = [flag for flag in option.flags if flag not in parser.flags]
+        parser.group(option.group).add_argument(*flags, help=str(tr(option.help)), **option.settings())

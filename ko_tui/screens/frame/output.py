@@ -1,0 +1,131 @@
+"""The output of a command, as a shell shows it. Enter opens what a line names."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from ko_tui.backend.commands.whois.owners import Owner, read_index
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
+from ko_tui.i18n import N_, tr
+from ko_tui.render.folding import FRAME
+from ko_tui.render.lines import Line, plain
+from ko_tui.screens.frame.demo_guide import note_results
+from ko_tui.screens.frame.prompt.advice import advised_command
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
+from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
+from ko_tui.screens.frame.text import FIND, TextScreen, line_count_text
+from ko_tui.util.escaping import one_line
+from ko_tui.widgets.commands import Command, object_command
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.query_parser import ParsedCommand
+    from ko_tui.screens.frame.base import BaseScreen
+    from ko_tui.screens.frame.links import ObjectLookup
+
+STREAM_SECONDS = 1.0
+
+
+class OutputScreen(TextScreen):
+    """Runs a command that no other screen serves."""
+
+    topic = "output"
+    activity = N_("running")
+    commands: ClassVar[tuple[Command, ...]] = (object_command("output"), FIND)
+
+    def __init__(self, mode: str, command: ParsedCommand) -> None:
+        super().__init__(mode, command.name, lines=[])
+        self.command = command
+        self.heading = one_line(f":{command.name} {command.arguments}".strip())
+        self._output = LineCollector(command, 0)
+        self._present: Cluster | None = None
+
+    def set_up(self) -> None:
+        if self.command.query.streams:
+            self.set_interval(STREAM_SECONDS, self._show_stream)
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (("enter", tr("open")), ("esc", tr("back")))
+
+    def load(self, *, fresh: bool = False) -> None:
+        if fresh or self.topic not in self.tasks:
+            self._output = LineCollector(self.command, self.app.size.width - FRAME)
+            self._present = self.ko.session_holder.present
+        super().load(fresh=fresh)
+
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Line]:
+        if self.command.query.streams:
+            self.report_progress(cancel, "")  # keys must not wait for its end
+        return run_inline(self._output, self._present or session, session, cancel)
+
+    def show_result(self, result: list[Line]) -> None:
+        self.view.show_lines(result, stay=True, fold=True)
+        self.mark_loaded(line_count_text(len(result)))
+        note_results(self, [plain(line) for line in result[:1]])
+
+    def _show_stream(self) -> None:
+        if self.topic in self.tasks and self._output.lines != self.view.unfolded:
+            self.show_result(list(self._output.lines))
+
+    def on_screen_suspend(self) -> None:
+        if self.command.query.streams and self.cancel_task(self.topic):
+            self.notices.warn(tr("Stopped. Press r to start again."))
+
+    def exact_commands(self) -> list[str]:
+        return [f"ko-tui {self.command.name} {self.command.arguments}".strip()]
+
+    def current_object(self) -> ObjectLookup:
+        text = self.copy_text()
+        return lambda session: next((owner.ref for owner in read_index(session).named_in(text)), None)
+
+    def activate_line(self) -> None:
+        text = self.copy_text()
+        if advised := advised_command(text):
+            open_command_prompt(self, advised)
+            return
+        self.run_task(
+            "names",
+            lambda session, _cancel: read_index(session).named_in(text),
+            self._open,
+            label=tr("finding the object"),
+            opens_screen=True,
+        )
+
+    def _open(self, owners: Sequence[Owner]) -> None:
+        if len(owners) > 1:
+            self.app.push_screen(NamesScreen(self.mode, owners))
+        elif owners:
+            open_owner(self, owners[0])
+        else:
+            self.notices.explain_key(tr("No object for this line."))
+
+
+class NamesScreen(TextScreen):
+    """The objects of a line that names several."""
+
+    heading = N_("Choose an object")
+
+    def __init__(self, mode: str, owners: Sequence[Owner]) -> None:
+        width = max(len(owner.kind) for owner in owners)
+        super().__init__(mode, "", "\n".join(f"{owner.kind:<{width}}  {owner.name}" for owner in owners))
+        self._owners = owners
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (("enter", tr("open")), ("esc", tr("back")))
+
+    def activate_line(self) -> None:
+        open_owner(self, self._owners[self.view.cursor])
+
+
+def open_owner(screen: BaseScreen, owner: Owner) -> None:
+    """Open a policy, pod or Service in its list, the pods of a node, subnet or VPC, and anything else as YAML."""
+    if owner.kind in POLICY_KINDS:
+        screen.navigator.open_above("sg" if owner.kind == "SecurityGroup" else "netpol", owner.object_name)
+    elif owner.kind in ("Node", "Subnet", "Vpc"):
+        screen.navigator.open_above("pods", owner.name)
+    elif owner.key and not owner.inner:  # a secondary NIC is found by its address: the list shortens its name
+        screen.navigator.open_above("pods", owner.addresses[0] if owner.network else owner.key)
+    else:
+        screen.inspector.open_object(owner.ref)

@@ -1,0 +1,51 @@
+"""The commands in advice, as they are typed on a screen: ``ko-tui --demo why web`` is ``:why web``."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from ko_tui.queries import QUERIES
+from ko_tui.util.regex import regex
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.options import SessionOptions
+
+_SHELL_ONLY = regex(
+    r"(?:reload|perf|log|cleanup|snapshot|mcp|completion|options|version|[ns]b (?:backup|kick|restore))(?![\w-])"
+)
+_COMMAND = regex(
+    r"(?<![\w-])ko-tui(?P<options>(?: --demo| --no-cache| --[\w-]+ (?:'[^']*'|[^\s'-]\S*))*?) "
+    rf"(?P<name>{'|'.join(QUERIES)})(?![\w-])"
+)
+_ADVISED = regex(rf"(?:^|[ ：]):((?:{'|'.join(QUERIES)})(?: .*?)?)(?:[.;,](?: |$)|[。；，]|$)")
+_NAMESPACE = regex(r" --namespace (\S+)")
+_REDIRECTION = regex(r"(?:(?!\. ).)* [|>] ")
+
+
+def needs_shell(line: str) -> bool:
+    """Return whether a command, from its name on, changes the cluster, writes files or is about the shell."""
+    return bool(_SHELL_ONLY.match(line))
+
+
+def screen_advice(text: str, options: SessionOptions | None) -> str:
+    """Return a text with ``:NAME`` for each command that can run on the screen of a session."""
+    own = options.add_cluster_flags("ko-tui ").removeprefix("ko-tui").rstrip() if options else ""
+
+    def restyle(command: re.Match[str]) -> str:
+        line = text[command.start("name") :]
+        is_same_session = _NAMESPACE.sub("", command["options"]) in ("", _NAMESPACE.sub("", own))
+        if not is_same_session or needs_shell(line) or _REDIRECTION.match(line):
+            return command[0]
+        namespace = _NAMESPACE.search(command["options"])
+        if namespace and not command["name"].endswith("ctl"):  # all words after a tool are its own
+            return f":{command['name']} -n {namespace[1]}"
+        return f":{command['name']}"
+
+    return _COMMAND.sub(restyle, text)
+
+
+def advised_command(text: str) -> str:
+    """Return the first ``:`` command in a text, without the colon; "" if there is none."""
+    match = _ADVISED.search(text)
+    return match[1] if match else ""
