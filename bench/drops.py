@@ -14,7 +14,7 @@ from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
-from ko_tui.backend.commands.drops.node_counters import read_node
+from ko_tui.backend.model.facts.drop_counters import read_node
 from tests.support.drop_traffic import KINDS, PACKETS, Kind, named, rules, send
 from tests.support.lab.places import LabFailed, until
 from tests.support.lab.running import RunningLab

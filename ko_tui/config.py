@@ -54,7 +54,7 @@ class Settings(SimpleNamespace):
         str,
         "The screen that opens at startup.",
         "status pods trace pipeline drops openflow console tcpdump",
-    ] = "pods"
+    ] = "status"
     clipboard: Annotated[
         str,
         "Where y copies to, besides a file. auto: tmux, or else the terminal. osc52: the terminal.",

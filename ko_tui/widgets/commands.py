@@ -108,7 +108,7 @@ class ScreenMode:
 _TRACE = "[SOURCE DESTINATION[:PORT] [PROTOCOL] [PORT]]"
 _PODS = "[-n NAMESPACE] [-l SELECTOR] [FILTER]"
 SCREEN_MODES: tuple[ScreenMode, ...] = (
-    ScreenMode("status", "1", N_("Status"), N_("control plane health"), ("status", "health")),
+    ScreenMode("status", "1", N_("Status"), N_("problems, drops and changes"), ("status", "health")),
     ScreenMode(
         "pods",
         "2",
@@ -132,14 +132,21 @@ SCREEN_MODES: tuple[ScreenMode, ...] = (
     ),
     ScreenMode(
         "changes",
-        "6",
+        "",
         N_("Changes"),
         N_("what changed in the network"),
         ("changes",),
         "[OBJECT] [--since TIME]",
+        tab="Status",
     ),
     ScreenMode(
-        "drops", "7", N_("Drops"), N_("dropped packets, each with its rule"), ("drops",), "[--all] [FILTER]"
+        "drops",
+        "",
+        N_("Drops"),
+        N_("dropped packets, each with its rule"),
+        ("drops",),
+        "[--all] [FILTER]",
+        tab="Status",
     ),
     ScreenMode(
         "openflow",

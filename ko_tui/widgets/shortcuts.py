@@ -19,8 +19,6 @@ class Shortcut(Enum):
     TAB_2 = "2,f2", N_("Pods")
     TAB_3 = "3,f3", N_("Trace")
     TAB_4 = "4,f4", N_("Flows")
-    TAB_6 = "6,f6", N_("Changes")
-    TAB_7 = "7,f7", N_("Drops")
 
     COMMAND = "colon", N_("Type a command")
     HELP = "question_mark", N_("Help")
@@ -64,6 +62,8 @@ class Shortcut(Enum):
     REACH = "W", N_("Show who can connect")
     FIX = "full_stop", N_("List repairs")
     HISTORY = "J", N_("Show its history")
+    DROPS = "D", N_("List all drops")
+    CHANGES = "C", N_("List all changes")
     PROBE = "p", N_("Try the connection")
     FOLLOW = "f", N_("Count real packets")
     CAPTURE = "c", N_("Capture its packets")

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from bisect import bisect
+from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
+from typing import Generic, TypeVar
 
 from rich.segment import Segment
 from textual import events
@@ -16,6 +18,8 @@ from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.widgets.text_view import TextView
+
+T = TypeVar("T")
 
 
 class StatusBanner(Widget):
@@ -82,32 +86,59 @@ class Summary(StatusPart):
             self.action_choose()
 
 
-class ProblemList(StatusPart):
-    """Blocks of lines; the cursor rests on the first line of each."""
+class BlockList(StatusPart, Generic[T]):
+    """A block of lines for each item. It is drawn again when another one is selected, and keeps that one in sight."""
 
-    starts: Sequence[int] = ()
+    items: Sequence[T] = ()
+    block = 0  # the number of the selected item
+    _starts: Sequence[int] = ()
 
     @property
-    def block(self) -> int | None:
-        """Return the number of the block under the cursor; None without blocks."""
-        return self.starts.index(self.cursor) if self.cursor in self.starts else None
+    def selected(self) -> T | None:
+        """The item under the cursor."""
+        return self.items[self.block] if self.items else None
+
+    @property
+    def text_width(self) -> int:
+        """The cells of a line beside the scroll bar."""
+        return (self.outer_size.width or self.app.size.width) - 1
 
     @property
     def shows_cursor(self) -> bool:
-        return bool(self.starts) and self.has_focus
+        return bool(self._starts) and self.has_focus
 
-    def show_blocks(self, blocks: Sequence[Sequence[Line]], selected: int = 0) -> None:
-        """Show other blocks, with the cursor on the one of the number ``selected``."""
-        self.starts = [0, *accumulate(map(len, blocks))][:-1]
-        self.show_changed([line for block in blocks for line in block])
-        if self.starts:
-            self.move_to(self.starts[min(selected, len(blocks) - 1)])
+    def set_items(self, items: Sequence[T], identity: Callable[[T], Hashable]) -> None:
+        """Replace the items. The cursor stays on the first or, once moved down, on the item that it was moved to."""
+        previous = identity(self.items[self.block]) if self.block else None
+        self.items = items
+        self.block = next((index for index, item in enumerate(items) if identity(item) == previous), 0)
+
+    def show_blocks(self, blocks: Sequence[Sequence[Line]], empty: Line) -> None:
+        """Show a block for each item, or else the line ``empty``."""
+        *self._starts, _ = 0, *accumulate(map(len, blocks))
+        top = round(self.scroll_y)
+        self.show_changed([line for block in blocks for line in block] or [empty])
+        if blocks:
+            self.cursor = start = self._starts[self.block]
+            top = min(start, max(top, start + len(blocks[self.block]) - self.page))
+            self.scroll_to(y=top, animate=False, force=True)
 
     def selectable(self, index: int) -> bool:
-        return not self.starts or index in self.starts
+        return not self._starts or index in self._starts
+
+    def move_to(self, index: int, *, step: int = 1) -> None:
+        """Select the block with a line. A step forward within the selected block leads to the next one."""
+        block = bisect(self._starts, index) - 1
+        if block == self.block and index > self.cursor and step > 0:
+            block += 1
+        self.block = max(0, min(block, len(self.items) - 1))
+        self.draw(self)
+
+    def keep_cursor_in_sight(self) -> None:
+        """Leave the scrolling to :meth:`show_blocks`."""
 
     def action_step(self, step: int) -> None:
-        before = self.cursor
+        before = self.block
         super().action_step(step)
-        if self.cursor == before:
+        if self.block == before:
             self.post_message(self.Left(self, rows=step))

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from ko_tui.backend.access.guard.tables import DROP_ACTIONS
-from ko_tui.backend.commands.drops.node_counters import has_dropped
+from ko_tui.backend.model.facts.drop_counters import has_dropped
 from ko_tui.ovn.output.dump_flows import parse_line
 
 LOG = "controller(userdata=00.00.00.07.00.00.00.00.{}.06.73.75.62.6e.65.74)"

@@ -15,6 +15,7 @@ from ko_tui.backend.network.control_plane.subject import (
     Tables,
 )
 from ko_tui.backend.network.control_plane.unreached import Kubelets
+from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.kernel import NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
@@ -30,6 +31,7 @@ ALL_SUBJECTS: tuple[type[Subject], ...] = (
     *CONTROL_PLANE,
     NodeLogs,
     NodeKernel,
+    NodeDrops,
     NodeSubject,
     ChassisHost,
     Nic,

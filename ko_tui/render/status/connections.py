@@ -43,7 +43,7 @@ def connection_summary(connections: PodConnections | None) -> list[Line]:
             counts = join(", ", (counts, tr("{count:,} blocked by policy", count=check.blocked_by_policy)))
         pieces.append((f"{'  ' if pieces else ' '}{tr(TARGET_NAMES[check.target])} ", "dim"))
         pieces.append((counts, sign(state)[1] if is_problem(state) else ""))
-    return [[(f" {tr('OVN allows:')}", "dim"), *pieces]] if pieces else []
+    return [[(f" {tr('Allowed:')}", "dim"), *pieces]] if pieces else []
 
 
 def ping_summary(pings: Mapping[ProbeKind, PingCount]) -> list[Line]:

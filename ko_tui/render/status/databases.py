@@ -131,7 +131,7 @@ def _member_cells(
     if member is None:
         return [(padded("-", _total(columns)), "dim")]
     if member.unreached:
-        return [(padded(tr("unknown"), _total(columns)), "warn")]
+        return [(padded(tr("not checked"), _total(columns)), "warn")]
     if member.problem:
         return [(padded(tr("no reply"), _total(columns)), "bad")]
     cells = _status_cells(member, columns[-1].width, is_leader_agreed=is_leader_agreed)
@@ -161,7 +161,7 @@ def _northd_cell(northd: NorthdHealth | None) -> Piece:
     if northd is None:
         return "-", "dim"
     if northd.unreached:
-        return tr("unknown"), "warn"
+        return tr("not checked"), "warn"
     return northd.state or tr("no reply"), _NORTHD_TONES.get(northd.state, "bad")
 
 

@@ -75,6 +75,8 @@ def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
 def _not_checked(health: Health) -> Iterator[str]:
     if health.not_checked:
         yield tr("OVN rows of {kinds}", kinds=join(", ", (kinds for kinds, _ in health.not_checked)))
+    if any(node.flows and node.node not in health.drop_counters for node in health.chassis):
+        yield tr("flows that OVN did not create")
     if health.pods_not_read is None:
         yield tr("addresses inside pods")
     elif health.pods_not_read:

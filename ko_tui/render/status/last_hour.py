@@ -13,7 +13,7 @@ from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.i18n import tr
 from ko_tui.render.database_log import change_line, moment_text
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, padded
+from ko_tui.render.lines import Line, Piece, padded
 from ko_tui.render.status.observations import StateSpan
 from ko_tui.render.status.signs import RANKS, fitted, sign
 from ko_tui.render.status.times import HOUR, clock_time
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.commands.status.overview import Overview, Period, RecentChanges
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
+LANES = 3
 LABEL = 10  # cells before a lane
 MARGIN = 2  # cells after a lane, so that it ends where the title in a border does
 MIN_TICK_DISTANCE = 14  # cells from one time of the axis to the next
@@ -46,6 +47,12 @@ class Lane:
         """Draw a line through the periods that were observed."""
         for since, until in periods:
             self.paint(since, until, (glyphs().heavy, "dim"))
+
+    def add_events(self, other: Lane) -> None:
+        """Draw the marks of another lane over this one."""
+        for cell, piece in enumerate(other.cells):
+            if piece is not None and piece[1] != "dim":
+                self.cells[cell] = piece
 
     def _cell(self, time: float) -> int:
         count = len(self.cells)
@@ -71,38 +78,32 @@ def _dots(count: int, text: str) -> str:
 def hour_lines(
     overview: Overview, spans: Sequence[StateSpan], changes: RecentChanges | None, width: int, height: int
 ) -> list[Line]:
-    """Return the newest changes, and at the bottom the lanes. ``changes`` is None when the log was not read."""
+    """Return the lanes, or one for all if ``height`` is too small. ``changes`` is None if the log was not read."""
     now = overview.time
     missing = tr("not observed" if overview.health is not None else "not recorded")
     no_log = tr("not read" if changes is None else "not in the log")
-    lanes = [
-        _problem_lane(spans, Lane(now, width)).line(tr("problems"), missing),
-        _change_lane(changes, Lane(now, width)).line(tr("changes"), no_log),
-        _election_lane(overview, Lane(now, width)).line(tr("elections"), missing),
+    problems = _problem_lane(spans, Lane(now, width))
+    changed = _change_lane(changes, Lane(now, width))
+    elections = _election_lane(overview, Lane(now, width))
+    if height < LANES:
+        problems.add_events(elections)
+        problems.add_events(changed)
+        return [problems.line(tr("last hour"), missing)]
+    return [
+        problems.line(tr("problems"), missing),
+        changed.line(tr("changes"), no_log),
+        elections.line(tr("elections"), missing),
     ]
-    room = max(0, height - len(lanes))
-    gap = 1 if room > 2 else 0
-    listed = [fitted(line, width - 1) for line in _change_list(changes, now, room - gap)]
-    padding = [BLANK] * (room - len(listed))
-    return [*listed, *padding, *lanes]
 
 
-def _change_list(changes: RecentChanges | None, now: float, limit: int) -> list[Line]:
-    if changes is None or not limit:
-        return []
-    lines = [_change_line(change, now) for change in changes.listed[:limit] if change.time >= now - HOUR]
-    if changes.listed and not lines:
-        return [[(f"{tr('Earlier:')} ", "dim"), *_change_line(changes.listed[0], now)]]
-    return lines or [[(tr("No changes in the log."), "dim")]]
-
-
-def _change_line(change: ObjectChange, now: float) -> Line:
-    """Return a change without its commands, which the Changes screen shows."""
+def change_row(change: ObjectChange, now: float, width: int) -> Line:
+    """Return a change without its commands, which the list of all changes has."""
     _, *description = change_line(replace(change, commands=[], writer=""), now)
     when = moment_text(change.time, now)
-    author = tr("by hand") if change.commands else one_line(change.writer)
-    short = when[5:-3] if len(when) > LABEL else when  # a full date loses its year and seconds
-    return [(f"{short}  ", "dim"), *description, (f"  {author}", "dim")]
+    short = when[5:-3] if len(when) > LABEL else when[:-3]  # without the year and the seconds
+    author: Piece = (f"  {tr('by hand')}", "warn") if change.commands else ("", "")
+    writer: Piece = (f"  {one_line(change.writer)}" if change.writer and not change.commands else "", "dim")
+    return [*fitted([(f"{short}  ", "dim"), *description, writer], width - cell_len(author[0])), author]
 
 
 def _problem_lane(spans: Sequence[StateSpan], lane: Lane) -> Lane:

@@ -8,12 +8,22 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import join, plural, tr
 from ko_tui.render.lines import Line
 from ko_tui.render.status import last_hour, problem_list, problems, tiles
-from ko_tui.render.status.banner import Headline
+from ko_tui.render.status.banner import LARGE_HEIGHT, Headline
+from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_line
+from ko_tui.render.status.heights import Heights, share_heights
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, signed
+from ko_tui.render.status.times import clock_time
 
 if TYPE_CHECKING:
+    from ko_tui.backend.commands.drops.counters import RuleDrops
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
+    from ko_tui.ovn.explain.changes.northbound import ObjectChange
+
+MAX_ROWS = 6  # of drops, and of changes
+MAX_CHANGES = 20
+TILE_ROWS = 11
+MIN_OBSERVED = 300.0  # seconds, from which the timeline has a lane for each kind of event
 
 
 class StatusModel:
@@ -34,6 +44,54 @@ class StatusModel:
         """The problems, the worst first."""
         return [entry for entry in self.assessment.entries if is_problem(entry.check.severity)]
 
+    @property
+    def drops(self) -> Sequence[RuleDrops]:
+        """The rules that drop packets now, the most notable first."""
+        return [trend.drops for trend, _ in self.assessment.overview.drops.listed]
+
+    @property
+    def listed_changes(self) -> Sequence[ObjectChange]:
+        """The last changes, the newest first."""
+        return self.changes.listed[:MAX_CHANGES] if self.changes else ()
+
+    def heights(self, width: int, height: int, selected: int) -> Heights:
+        """Return the rows of each part, for problems of this ``width``."""
+        is_present = self.assessment.overview.health is not None
+        observed = sum(span.until - span.since for span in self.observations.spans)
+        full = Heights(
+            banner=LARGE_HEIGHT if is_present else 0,
+            tiles=TILE_ROWS if is_present else 1,
+            drops=min(MAX_ROWS, max(2, len(self.drops))) if is_present else 0,
+            changes=min(MAX_ROWS, max(1, len(self.listed_changes))),
+            timeline=last_hour.LANES if observed >= MIN_OBSERVED else 1,
+        )
+        entries = self.entries
+        required = len(problem_list.whole_entry(entries[selected], width)) if entries else 1
+        return share_heights(height, full, problem_list.wanted_height(entries, width, height), required)
+
+    def drop_rows(self, width: int) -> list[Line]:
+        """Return a row for each of the ``drops``."""
+        return drop_rows(self.assessment.overview.drops, width)
+
+    def no_drops(self) -> Line:
+        """Return the line that is shown in place of these rows."""
+        return no_drops_line(self.assessment.overview.drops)
+
+    def drops_footer(self, height: int) -> str:
+        """Return what a panel of this ``height`` leaves out, and the age of its counters."""
+        if self.is_old:
+            return tr("No new result since {time}", time=clock_time(self.assessment.overview.time))
+        return drops_note(self.assessment.overview.drops, height)
+
+    def change_rows(self, width: int) -> list[Line]:
+        """Return a row for each of the ``listed_changes``."""
+        now = self.assessment.overview.time
+        return [last_hour.change_row(change, now, width) for change in self.listed_changes]
+
+    def no_changes(self) -> Line:
+        """Return the line that is shown in place of these rows."""
+        return signed("info", tr("No changes in the log.") if self.changes else tr("The log was not read."))
+
     def list_footer(self, *, overflows: bool) -> str:
         """Return the number of notes, which are shown with the tables, and that of the entries if they do not fit."""
         listed = len(self.entries)
@@ -50,9 +108,9 @@ class StatusModel:
         """Return the tile "databases", "control", "nodes" or "pods"."""
         return tiles.tile(name, self.assessment, width, height, old=self.is_old)
 
-    def problem_blocks(self, width: int, height: int) -> list[list[Line]]:
+    def problem_blocks(self, width: int, height: int, selected: int = 0) -> list[list[Line]]:
         """Return the lines of each entry."""
-        return problem_list.entry_blocks(self.entries, width, height)
+        return problem_list.entry_blocks(self.entries, width, height, selected)
 
     def no_problems(self) -> Line:
         """Return the line that is shown in place of an empty list."""
@@ -67,7 +125,7 @@ class StatusModel:
         return tiles.trend_lines(health, width) if health is not None else []
 
     def hour_lines(self, width: int, height: int) -> list[Line]:
-        """Return the newest changes and the timeline."""
+        """Return the timeline."""
         return last_hour.hour_lines(
             self.assessment.overview, self.observations.spans, self.changes, width, height
         )

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.commands.status.consequences import UNREACHABLE, connection_findings
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import tr
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import RANKS, is_problem, worst
@@ -151,10 +151,7 @@ def _headline_without_problem(assessment: Assessment) -> Headline:
     is_dns_checked = (
         connections is not None and connections.value.check("dns").reached and not assessment.dns_age
     )
-    notes = [] if is_dns_checked else [tr("DNS not checked")]
-    if health is not None and health.not_checked:
-        notes.append(tr("some objects not checked"))
-    return Headline("ok", tr("No problems found"), join(", ", notes))
+    return Headline("ok", tr("No problems found"), "" if is_dns_checked else tr("DNS not checked"))
 
 
 def _headline_note(first: ListedProblem, assessment: Assessment) -> str:

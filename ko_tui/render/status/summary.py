@@ -32,7 +32,7 @@ def headline_line(health: Health, *, cluster: str = "", current: bool = True) ->
     A state that is not ``current`` is marked as unknown.
     """
     state = health.severity if health.severity in ("critical", "warning") else "ok"
-    if state == "ok" and (health.not_queried or health.not_checked):
+    if state == "ok" and health.not_queried:
         state = "info"
     glyph, tone = sign("unknown" if health.is_unknown or not current else str(state))
     text = visible(health.headline)

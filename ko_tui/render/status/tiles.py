@@ -17,6 +17,7 @@ from ko_tui.backend.commands.status.consequences import UNREACHABLE
 from ko_tui.backend.commands.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS, TUNNELS
 from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.backend.model.finding import Severity, is_consequence
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.kube_proxy import NoKubeProxy
@@ -31,6 +32,7 @@ from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.i18n import plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import check_state
 from ko_tui.render.status.health import status_counts
@@ -88,13 +90,24 @@ def tile(name: str, assessment: Assessment, width: int, height: int, *, old: boo
         if entry.check.key.startswith(_KEY_PREFIXES[name]) and is_problem(entry.check.severity)
     ]
     count = sum(not is_consequence(problem) for problem in problems) or len(problems)
-    lines = [fitted(line, width) for line in _tile_lines(name, assessment, width, height)[:height]]
+    lines = _tile_lines(name, assessment, width, height)
+    is_unchecked = any(line[0] == sign("unknown") for line in lines)
+    if height < SUMMARY_ROWS:
+        lines = sorted(lines[:SUMMARY_ROWS], key=_urgency)
+    lines = [fitted(line, width) for line in lines[:height]]
     if old:
         return Tile([_faded(line) for line in lines], "unknown", "")
-    footer = plural(count, "{count} problem", "{count} problems") if count else ""
+    if not count:
+        return Tile(lines, "ok", tr("not checked") if is_unchecked else "")
+    footer = plural(count, "{count} problem", "{count} problems")
     state = worst(str(problem.severity) for problem in problems)
     # The rows do not count every kind of problem, so they may all have ticks.
     return Tile(lines, state, f"{sign(state)[0]} {footer}" if state == "critical" else footer)
+
+
+def _urgency(line: Line) -> int:
+    """Return the rank of the problem in a row, by its sign. All other rows have the same rank."""
+    return next((RANKS[state] for state in RANKS if is_problem(state) and line[0] == sign(state)), len(RANKS))
 
 
 def _tile_lines(name: str, assessment: Assessment, width: int, height: int) -> list[Line]:
@@ -140,7 +153,7 @@ def _database_line(health: Health, database: DatabaseName) -> Line:
     members = health.plane.members.get(database, [])
     name = database.upper()
     if not members or is_unknown(members):
-        return signed("unknown", tr("{name} unknown", name=name))
+        return signed("unknown", name)
     if not health.plane.has_leader(database):
         return signed("critical", tr("{name} no leader", name=name))
     leaders = [pod_suffix(member.pod) for member in members if leads(member)]
@@ -155,7 +168,7 @@ def _database_line(health: Health, database: DatabaseName) -> Line:
 def _member_row(database: DatabaseName, member: RaftMember, width: int) -> Line:
     name = f"{database.upper()} {pod_suffix(member.pod)}"
     if member.unreached:
-        return _row("unknown", name, tr("unknown"), width)
+        return _row("unknown", name, tr("not checked"), width)
     if member.problem:
         return _row("critical", name, tr("no reply"), width)
     role = member.status.role or member.status.kind
@@ -176,7 +189,7 @@ def _control_tile(health: Health, width: int) -> list[Line]:
     if not components:
         return [
             _northd_line(health.plane.northd),
-            signed("unknown", tr("{name} unknown", name=tr("workloads"))),
+            signed("unknown", tr("components")),
         ]
     ready = sum(not component.lacks_pods for component in components)
     restarts = sum(component.restarts for component in components)
@@ -206,13 +219,13 @@ def _northd_line(daemons: Sequence[NorthdHealth]) -> Line:
     if states["active"]:
         return signed("warning", tr("{count} northd active", count=states["active"]))
     if states["unknown"] or not daemons:
-        return signed("unknown", tr("{name} unknown", name="northd"))
+        return signed("unknown", "northd")
     return signed("critical", tr("northd paused" if states["paused"] else "northd inactive"))
 
 
 def _nodes_tile(health: Health, width: int, height: int) -> list[Line]:
     if not health.chassis:
-        return [signed("unknown", tr("unknown"))]
+        return [signed("unknown", tr("not checked"))]
     faulty = _faulty_nodes(health)
     nodes = [
         _NodeRow(node.node, *_node_state(node, health, faulty=node.node in faulty)) for node in health.chassis
@@ -246,7 +259,7 @@ def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[s
     if node.node in health.not_ready:
         return "critical", tr("not ready")
     if node.unreached:
-        return "unknown", tr("unknown")
+        return "unknown", tr("not checked")
     if not node.registered:
         return "critical", tr("no chassis")
     if not node.is_healthy or node.flows == 0:
@@ -256,7 +269,7 @@ def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[s
     if faulty:
         return "warning", tr("fault")
     if TUNNELS in health.unread:
-        return "unknown", tr("unknown")
+        return "unknown", tr("not checked")
     return ("ok", tr("connected")) if node.was_queried else ("info", tr("not queried"))
 
 
@@ -264,7 +277,7 @@ def _node_count(health: Health, states: Sequence[str]) -> Line:
     """Return how many nodes are connected; if some were not queried, how many are ready and have a chassis."""
     tally = Counter(states)
     if tally["unknown"] == len(states) or NODE_CONDITIONS in health.unread:
-        return signed("unknown", tr("{name} unknown", name=f"{len(states):,}"))
+        return signed("unknown", tr("not checked"))
     up = tally["ok"] + tally["warning"] + tally["info"]
     count = f"{up:,}" if up == len(states) > 9 else f"{up:,}/{len(states):,}"
     is_queried = all(node.was_queried for node in health.chassis)
@@ -341,7 +354,9 @@ def _confirmed_dns_line(health: Health | None, dns: TargetCheck) -> Line:
         return signed("warning", tr("DNS errors"))
     if lookups and lookups.reached == lookups.tested:
         return signed("ok", tr("DNS reachable"))
-    return signed(check_state(dns), tr("OVN allows DNS") if dns.reached else tr("DNS not checked"))
+    if dns.reached:
+        return [outcome_sign(Outcome.ALLOWED), (f" {tr('DNS allowed')}", "")]
+    return signed("info", tr("DNS not checked"))
 
 
 def _faulty_objects(health: Health, test: Callable[[str], bool]) -> list[str]:
@@ -379,7 +394,7 @@ def _ports_line(health: Health) -> Line:
     if count := len(_faulty_ports(health)):
         return signed("warning", plural(count, "{count:,} port fault", "{count:,} port faults"))
     if PORTS in health.unread:
-        return signed("unknown", tr("{name} unknown", name=tr("ports")))
+        return signed("unknown", tr("ports"))
     if any(finding.key == PodWaits.key for finding in health.findings):
         return signed("warning", tr("{count:,} without IP", count=len(health.plane.waiting)))
     return signed("ok", tr("all ports bound"))
@@ -393,7 +408,7 @@ def _services_line(health: Health) -> Line:
     if _lacking_balancers(health):
         return signed("warning", tr("LB missing"))
     if LOAD_BALANCERS in health.unread:
-        return signed("unknown", tr("Services unread"))
+        return signed("unknown", tr("Services"))
     if count := len(_faulty_objects(health, NoEndpoints.key.__eq__)):
         return signed("info", plural(count, "{count:,} empty Service", "{count:,} empty Svcs"))
     return signed("ok", tr("Services OK"))

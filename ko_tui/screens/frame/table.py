@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from textual.containers import Container
@@ -116,6 +116,16 @@ class DetailsScreen(TableScreen[R]):
                 tr("The details are open and follow the cursor. Press Tab to scroll them.")
             )
         elif self.selected_row() is not None:
+            self.action_details()
+
+    def open_details_of(self, is_wanted: Callable[[R], bool]) -> None:
+        """Select the first row that passes a test, and open its details."""
+        index = next((index for index, row in enumerate(self.table.shown()) if is_wanted(row)), None)
+        if index is None:
+            self.notices.warn(tr("That row is no longer listed."))
+            return
+        self.table.move_to(index)
+        if not self.pane.display:
             self.action_details()
 
     def action_details(self) -> None:

@@ -1,4 +1,4 @@
-"""The layout of the Status screen: banner, tiles, problems, trends and the last hour."""
+"""The layout of the Status screen: banner, tiles, problems, drops and changes."""
 
 from __future__ import annotations
 
@@ -7,13 +7,17 @@ from typing import TYPE_CHECKING
 
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
+from textual.widget import Widget
 
 from ko_tui.i18n import N_, tr
 from ko_tui.render.status.banner import Headline
+from ko_tui.render.status.heights import BORDER
 from ko_tui.widgets.panel import Panel
-from ko_tui.widgets.status import ProblemList, StatusBanner, StatusPart, Summary
+from ko_tui.widgets.status import BlockList, StatusBanner, StatusPart, Summary
 
 if TYPE_CHECKING:
+    from ko_tui.backend.commands.drops.counters import RuleDrops
+    from ko_tui.ovn.explain.changes.northbound import ObjectChange
     from ko_tui.render.status.model import StatusModel
     from ko_tui.render.status.problems import ListedProblem
 
@@ -32,13 +36,14 @@ class Board(Vertical):
     def __init__(self) -> None:
         super().__init__(classes="-empty")
         self.model: StatusModel | None = None
-        self.entries: Sequence[ListedProblem] = ()  # in the order of the list
         self.banner = StatusBanner()
         self.tiles = [Summary(self._draw_tile, id=name) for name in TILES]
-        self.problems = ProblemList(self._draw_problems, id="problems")
+        self.problems: BlockList[ListedProblem] = BlockList(self._draw_problems, id="problems")
+        self.drops: BlockList[RuleDrops] = BlockList(self._draw_drops, id="dropping")
+        self.changes: BlockList[ObjectChange] = BlockList(self._draw_changes, id="changed")
         self.trends = Summary(self._draw_trends, id="trends")
-        self.trends.can_focus = False
         self.hour = Summary(self._draw_hour, id="hour")
+        self.trends.can_focus = self.hour.can_focus = False
         self._last_tile = self.tiles[0]
 
     def compose(self) -> ComposeResult:
@@ -50,7 +55,8 @@ class Board(Vertical):
         with Horizontal():
             yield Panel(self.problems, title=tr("Problems"))
             yield Panel(self.trends, title=tr("Trends"), id="trends-panel")
-        yield Panel(self.hour, title=tr("Last hour"), id="hour-panel")
+        yield Panel(self.drops, title=tr("Dropping now"), id="drops-panel")
+        yield Panel(self.changes, self.hour, title=tr("Changed"), id="changes-panel")
 
     def show(self, model: StatusModel) -> None:
         """Draw all parts."""
@@ -58,7 +64,10 @@ class Board(Vertical):
         self.remove_class("-empty")
         self.set_class(model.assessment.overview.health is None, "-past")
         self.banner.show(model.headline())
-        for part in (*self.tiles, self.problems, self.trends, self.hour):
+        self.problems.set_items(model.entries, lambda entry: entry.subject)
+        self.drops.set_items(model.drops, lambda drops: drops.key)
+        self.changes.set_items(model.listed_changes, lambda change: (change.time, change.object.path))
+        for part in (*self.tiles, self.problems, self.trends, self.drops, self.changes, self.hour):
             part.draw(part)
 
     def show_waiting(self, reason: str = CHECKING) -> None:
@@ -68,21 +77,36 @@ class Board(Vertical):
     @property
     def selected(self) -> ListedProblem | None:
         """The problem under the cursor."""
-        block = self.problems.block
-        return self.entries[block] if block is not None else None
+        return self.problems.selected
+
+    def on_resize(self) -> None:
+        self._share_height()
 
     def on_status_part_left(self, message: StatusPart.Left) -> None:
-        """Move the focus: sideways through the tiles, up and down between them, the problems and the last hour."""
+        """Move the focus: sideways through the tiles, and up and down between them and the lists."""
         message.stop()
         if isinstance(message.part, Summary) and message.part in self.tiles:
             index = self.tiles.index(message.part) + message.columns
             self._last_tile = self.tiles[index % len(self.tiles)]
-        rows: list[StatusPart] = [part for part in (self._last_tile, self.problems, self.hour) if part.region]
+        parts: Sequence[StatusPart] = (self._last_tile, self.problems, self.drops, self.changes)
+        rows = [part for part in parts if part.region]
         if message.columns or message.part not in rows:
             target = rows[0] if rows else message.part
         else:
             target = rows[max(0, min(rows.index(message.part) + message.rows, len(rows) - 1))]
         self.screen.set_focus(target)
+
+    def _share_height(self) -> None:
+        if self.model is None or not self.size:
+            return
+        heights = self.model.heights(self.problems.text_width, self.size.height, self.problems.block)
+        _set_height(self.banner, heights.banner)
+        _set_height(self.hour, heights.timeline)
+        _set_height(self.query_one("#tiles"), heights.tiles, BORDER)
+        _set_height(self.query_one("#drops-panel"), heights.drops, BORDER)
+        _set_height(self.query_one("#changes-panel"), heights.changes, heights.timeline + BORDER)
+        if not heights.timeline:
+            _set_footer(self.hour, "")
 
     def _draw_tile(self, part: StatusPart) -> None:
         if self.model is None or not part.size:
@@ -93,27 +117,40 @@ class Board(Vertical):
         panel.update_classes({f"-{state}": state == tile.state for state in ("critical", "warning")})
 
     def _draw_problems(self, part: StatusPart) -> None:
-        """Draw the list. The cursor stays on the worst problem or, once moved down, on the one it was moved to."""
         if self.model is None:
             return
-        previous = self.selected.subject if self.selected is not None and self.problems.block else None
-        self.entries = self.model.entries
-        subjects = [entry.subject for entry in self.entries]
-        width, height = part.outer_size
-        blocks = self.model.problem_blocks(width - 1, height)
-        self.problems.show_blocks(blocks, subjects.index(previous) if previous in subjects else 0)
-        if not blocks:
-            part.show_changed([self.model.no_problems()])
+        self._share_height()
+        height = part.outer_size.height
+        blocks = self.model.problem_blocks(self.problems.text_width, height, self.problems.block)
+        self.problems.show_blocks(blocks, self.model.no_problems())
         _set_footer(part, self.model.list_footer(overflows=sum(map(len, blocks)) > height))
+
+    def _draw_drops(self, part: StatusPart) -> None:
+        if self.model is not None and part.size:
+            rows = self.model.drop_rows(self.drops.text_width)
+            self.drops.show_blocks([[row] for row in rows], self.model.no_drops())
+            _set_footer(part, self.model.drops_footer(part.size.height))
+
+    def _draw_changes(self, part: StatusPart) -> None:
+        if self.model is not None and part.size:
+            rows = self.model.change_rows(self.changes.text_width)
+            self.changes.show_blocks([[row] for row in rows], self.model.no_changes())
 
     def _draw_trends(self, part: StatusPart) -> None:
         if self.model is not None and part.size:
             part.show_changed(self.model.trend_lines(part.size.width))
 
     def _draw_hour(self, part: StatusPart) -> None:
-        if self.model is not None and part.size:
+        if self.model is not None and part.size and part.display:
             part.show_changed(self.model.hour_lines(*part.size))
             _set_footer(part, self.model.axis(part.size.width))
+
+
+def _set_height(widget: Widget, rows: int, extra: int = 0) -> None:
+    """Give a widget its rows and some extra ones; hide it for 0 rows."""
+    widget.display = rows > 0
+    if widget.styles.height is None or widget.styles.height.cells != rows + extra:
+        widget.styles.height = rows + extra
 
 
 def _set_footer(part: StatusPart, footer: str) -> Panel:

@@ -1,4 +1,4 @@
-"""The on-call dashboard: a banner, four tiles, the problems and the last hour."""
+"""The on-call dashboard: a banner, four tiles, the problems, what is dropped, and what changed."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from ko_tui.render.status.health import health_lines
 from ko_tui.screens.frame.age import is_old
 from ko_tui.screens.frame.demo_guide import note_results
 from ko_tui.screens.frame.links import object_named_in
+from ko_tui.screens.registry import make_screen
 from ko_tui.screens.status.board import CHECKING, Board
 from ko_tui.screens.status.tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
 from ko_tui.util.clock import now
@@ -29,26 +30,32 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
+    from ko_tui.render.status.problems import ListedProblem
     from ko_tui.screens.frame.links import ObjectLookup
 
 CHANGE_SECONDS = 60.0  # between readings of the changes, each of which reads the whole northbound log
 TILES_WITH_TABLES = ("databases", "control", "nodes")
-MODES_BY_PART = {"pods": "pods", "hour": "changes"}
 
 
 class StatusScreen(OverviewScreen):
     """The state of the cluster at a glance, refreshed every few seconds."""
 
-    VERTICAL_BREAKPOINTS = [(0, "-tiny"), (14, "-short"), (23, "-medium"), (32, "-roomy"), (44, "-tall")]
+    VERTICAL_BREAKPOINTS = [(0, "-short"), (44, "-tall")]
     enter_hint = N_("open")
     commands: ClassVar[tuple[Command, ...]] = (
+        Command(
+            "status.pane", Shortcut.PANE, N_("Next tile or panel"), N_("next panel"), action="app.focus_next"
+        ),
+        Command("status.drops", Shortcut.DROPS, N_("List all drops"), N_("drops"), action="go('drops')"),
+        Command(
+            "status.changes", Shortcut.CHANGES, N_("List all changes"), N_("changes"), action="go('changes')"
+        ),
         Command(
             "status.tables",
             Shortcut.DETAILS,
             N_("Show the tables of databases, components and nodes"),
             N_("tables"),
         ),
-        Command("status.pane", Shortcut.PANE, N_("Next tile or panel"), N_("tiles"), action="app.focus_next"),
         PAUSE,
         object_command("status"),
         Command(
@@ -68,7 +75,7 @@ class StatusScreen(OverviewScreen):
         self._changes_read_at = 0.0
 
     def body(self) -> Iterable[Widget]:
-        yield self.board.set_class(self.ko.dashboard, "-dashboard")
+        yield self.board
 
     def crumbs(self) -> Sequence[str]:
         return (tr("dashboard") if self.ko.dashboard else "",)
@@ -98,7 +105,7 @@ class StatusScreen(OverviewScreen):
             self._load_changes()  # a write has probably caused or ended one
         self.trace_connections(self._show_traced)
         self._show_overview(result)
-        note_results(self, [entry.check.title for entry in self.board.entries])
+        note_results(self, [entry.check.title for entry in self.board.problems.items])
 
     def _show_overview(self, overview: Overview) -> None:
         self.overview = overview
@@ -141,15 +148,24 @@ class StatusScreen(OverviewScreen):
             self.board.show(model)
 
     def activate_line(self) -> None:
-        """Open the tables behind a tile, Pods or Changes, or more about the selected problem."""
-        part = (self.focused or self.view).id or ""
-        entry = self.board.selected if part == "problems" else None
-        may_leave = not self.ko.dashboard
-        if part in MODES_BY_PART and may_leave:
-            self.navigator.begin_visit(MODES_BY_PART[part], "")
-        elif entry is None:
-            self.action_tables(part if part in TILES_WITH_TABLES else "summary")
-        elif entry.command and may_leave:
+        """Open the selected problem, drop or change, or what is behind a tile."""
+        board = self.board
+        part = self.focused or self.view
+        if part is board.problems and board.selected is not None:
+            self._open_problem(board.selected)
+        elif part.id in TILES_WITH_TABLES:
+            self.action_tables(part.id)
+        elif part is board.problems or self.ko.dashboard:
+            self.action_tables()
+        elif part is board.drops:
+            self.app.push_screen(make_screen("drops", board.drops.selected))
+        elif part is board.changes:
+            self.app.push_screen(make_screen("changes", selected=board.changes.selected))
+        else:
+            self.navigator.begin_visit("pods", "")
+
+    def _open_problem(self, entry: ListedProblem) -> None:
+        if entry.command and not self.ko.dashboard:
             self.run_line(entry.command)
         else:
             self.show_text(tr("problem"), lines=finding_page(entry.check))
@@ -161,7 +177,11 @@ class StatusScreen(OverviewScreen):
             self.notices.warn(tr("Not recorded for this time.") if self.overview else tr("No result yet."))
 
     def current_object(self) -> ObjectLookup:
-        """Return a function that finds the object of the selected problem."""
+        """Return the object of the selected drop or change, or a function that finds that of the problem."""
+        if self.focused is self.board.drops:
+            return drops.owner if (drops := self.board.drops.selected) else None
+        if self.focused is self.board.changes:
+            return change.object if (change := self.board.changes.selected) else None
         entry = self.board.selected
         if entry is None:
             return None
@@ -169,7 +189,9 @@ class StatusScreen(OverviewScreen):
         return lambda session: object_named_in(session, text)
 
     def current_node(self) -> str:
-        """Return the text of the selected problem, which names pods, components or a node."""
+        """Return the text of the selected problem, which names pods, components or a node; or the node of a drop."""
+        if self.focused is self.board.drops:
+            return drops.node if (drops := self.board.drops.selected) else ""
         entry = self.board.selected
         return finding_text(entry.check) if entry is not None else ""
 
@@ -184,7 +206,9 @@ class StatusScreen(OverviewScreen):
         if self.health is None:
             return ""
         lines = health_lines(self.health, self.app.size.width)
-        extra = [entry.check for entry in self.board.entries if entry.check not in self.health.findings]
+        extra = [
+            entry.check for entry in self.board.problems.items if entry.check not in self.health.findings
+        ]
         return "\n".join([*map(plain, lines), "", *map(finding_text, extra)])
 
 

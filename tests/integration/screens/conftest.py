@@ -251,6 +251,7 @@ def running() -> Running:
         timing: Timing = TIMING,
     ) -> AsyncIterator[Driven]:
         messages: list[Message] = []
+        settings = settings or Settings(start="pods")
         app = KoTuiApp(open_session, settings=settings, dashboard=dashboard, timing=timing)
         async with app.run_test(size=size, message_hook=messages.append) as pilot:
             driven = Driven(app, pilot, messages)

@@ -11,8 +11,8 @@ from msgspec import structs
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
 from ko_tui.config import Settings
-from ko_tui.screens.drops.counters import DropsScreen
 from ko_tui.screens.frame.tasks import TaskResult
+from ko_tui.screens.status.drops import DropsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from tests.integration.screens.conftest import Driven, Running
 from tests.integration.screens.driving import drives
@@ -117,8 +117,8 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
         lambda _, before, cancel, **_limits: found(before, cancel=cancel),
     )
     monkeypatch.setattr(Cluster, "live", True)
-    monkeypatch.setattr("ko_tui.screens.drops.counters.FIRST_SECONDS", 0.01)
-    monkeypatch.setattr("ko_tui.screens.drops.counters.REFRESH_SECONDS", 0.01)
+    monkeypatch.setattr("ko_tui.screens.status.drops.FIRST_SECONDS", 0.01)
+    monkeypatch.setattr("ko_tui.screens.status.drops.REFRESH_SECONDS", 0.01)
     return found
 
 

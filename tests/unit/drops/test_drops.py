@@ -15,7 +15,8 @@ from ko_tui.backend.access.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.access.guard.tables import ALL_FLOWS
 from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops, new_packets, read_drop_counters
-from ko_tui.backend.commands.drops.node_counters import (
+from ko_tui.backend.commands.drops.rules import CookieRows, RuleResolver, stand_in_flow
+from ko_tui.backend.model.facts.drop_counters import (
     FULL_READ_SECONDS,
     NO_COOKIE,
     SMALL_NODE_FLOWS,
@@ -27,7 +28,6 @@ from ko_tui.backend.commands.drops.node_counters import (
     parse_filtered,
     parse_tables,
 )
-from ko_tui.backend.commands.drops.rules import CookieRows, RuleResolver, stand_in_flow
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.trace.request import parse_words

@@ -9,10 +9,11 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.tables import ALL_FLOWS, COMPLETE
 from ko_tui.backend.access.source import PodRef
-from ko_tui.backend.commands.drops import counters, node_counters
+from ko_tui.backend.commands.drops import counters
+from ko_tui.backend.model.facts import drop_counters
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
-from ko_tui.backend.commands.drops.kernel_counters import REASONS, parse_kernel_counters
 from ko_tui.backend.commands.drops.query import DropsResult
+from ko_tui.backend.model.facts.kernel_counters import REASONS, parse_kernel_counters
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.render.drops import drops_lines, summary_line
 from ko_tui.render.lines import plain
@@ -37,8 +38,8 @@ def read(model: Cluster, *outputs: str) -> DropReport:
     report = None
     for output in outputs:
         run = CommandRun(("sh",), PodRef("kube-system", "ovs-ovn"), "\n".join((*COMPLETE, output)), "", 0)
-        reading = node_counters.with_kernel_state(
-            model, NODE, run, node_counters.parse_filtered(run, ALL_FLOWS, None)
+        reading = drop_counters.with_kernel_state(
+            model, NODE, run, drop_counters.parse_filtered(run, ALL_FLOWS, None)
         )
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(counters, "read_node", lambda *_, reading=reading: reading)

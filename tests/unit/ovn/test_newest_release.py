@@ -6,7 +6,7 @@ import gzip
 
 import pytest
 
-from ko_tui.backend.commands.drops.node_counters import has_dropped
+from ko_tui.backend.model.facts.drop_counters import has_dropped
 from ko_tui.ovn.output.dump_flows import parse_line
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions

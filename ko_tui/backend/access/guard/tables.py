@@ -151,15 +151,17 @@ def _read_fixed(words: str | list[str], **flags: bool) -> FixedCommand:
 
 
 _LIST_NFT_TABLES = FixedCommand((*map(re.escape, LIST_NFT_TABLES), "[a-z,]{3,30}"), in_pods=True)
+_DROPPING = FixedCommand((*map(re.escape, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}"))
 FIXED = (
     FixedCommand(NFT_LISTING, in_pods=True),
     _LIST_NFT_TABLES,
     *(_read_fixed(**row) for row in _ALLOWED["fixed"]),
-    FixedCommand((*map(re.escape, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}")),
+    _DROPPING,
 )
 SMALL_READS = (
     *map(_read_fixed, _ALLOWED["small_reads"]),
     *(_read_fixed(words, in_pods=True) for words in _ALLOWED["small_reads_in_pods"]),
+    _DROPPING,
     _LIST_NFT_TABLES,
 )
 PROBE = FixedCommand((*map(re.escape, probe.PROGRAM), *probe.ARGUMENTS), probe=True, in_pods=True)

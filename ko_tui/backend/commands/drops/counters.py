@@ -14,14 +14,14 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, NotInSnapshotError
-from ko_tui.backend.commands.drops import kernel_counters
-from ko_tui.backend.commands.drops.node_counters import (
+from ko_tui.backend.commands.drops.rules import ROUTINE_REASONS, RuleResolver
+from ko_tui.backend.model.facts import kernel_counters
+from ko_tui.backend.model.facts.drop_counters import (
     NO_COOKIE,
     PORT_SECURITY_ACTIONS,
     NodeCounters,
     read_node,
 )
-from ko_tui.backend.commands.drops.rules import ROUTINE_REASONS, RuleResolver
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of, join_first
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -82,6 +82,16 @@ class RuleDrops(Struct, frozen=True):
         """Whether it has new packets, beyond those that a healthy node drops all the time."""
         routine_rate = kernel_counters.ROUTINE_RATES.get(self.reason)
         return bool(self.new) if routine_rate is None else (self.per_second or 0.0) > routine_rate
+
+    @property
+    def is_foreign(self) -> bool:
+        """Whether the flow does not come from OVN's database."""
+        return self.reason in ("foreign", "no_row")
+
+    @property
+    def is_size_check(self) -> bool:
+        """Whether it follows ``check_pkt_larger``, where Open vSwitch 3.1 and 3.5 count a packet for both outcomes."""
+        return self.reason == "too_big"
 
     @property
     def in_kernel(self) -> bool:
@@ -213,8 +223,8 @@ def read_drop_counters(
     if not counters and not cluster.live:
         raise _no_counters_error(cluster)
     rules = RuleResolver(cluster)
-    rules_error = _load_rules(rules, counters)
-    rows = [row for node in counters for row in _node_drops(node, counters[node], earlier.get(node), rules)]
+    rules_error = load_rules(rules, counters)
+    rows = [row for node in counters for row in node_drops(node, counters[node], earlier.get(node), rules)]
     drops, size_checks = _split_size_checks(rows)
     return DropReport(
         taken_at,
@@ -236,11 +246,7 @@ def read_drop_counters(
 
 
 def _split_size_checks(rows: Sequence[RuleDrops]) -> tuple[list[RuleDrops], list[RuleDrops]]:
-    """Return the drops, and the rules for large packets.
-
-    After ``check_pkt_larger``, Open vSwitch 3.1 and 3.5 count each packet in the flows of both outcomes.
-    """
-    return [row for row in rows if row.reason != "too_big"], [row for row in rows if row.reason == "too_big"]
+    return [row for row in rows if not row.is_size_check], [row for row in rows if row.is_size_check]
 
 
 def _with_earlier_rows(
@@ -321,7 +327,7 @@ def _no_counters_error(cluster: Cluster) -> NotInSnapshotError:
     )
 
 
-def _load_rules(rules: RuleResolver, counters: Mapping[str, NodeCounters]) -> str:
+def load_rules(rules: RuleResolver, counters: Mapping[str, NodeCounters]) -> str:
     """Load the rules of all flows. Return why that failed, or "": the counters are useful without rules too."""
     try:
         rules.load(flow for reading in counters.values() for flow in reading.flows.values())
@@ -330,9 +336,10 @@ def _load_rules(rules: RuleResolver, counters: Mapping[str, NodeCounters]) -> st
     return ""
 
 
-def _node_drops(
+def node_drops(
     node: str, counters: NodeCounters, previous: NodeCounters | None, rules: RuleResolver
 ) -> Iterator[RuleDrops]:
+    """Yield a row for each rule of a node, with its growth since the ``previous`` reading."""
     for flows in _group_by_rule(counters, rules):
         hottest = max(flows, key=lambda flow: flow.packets or 0)
         is_tunnel_port = counters.broken_device and hottest.match == kernel_counters.CLOSED_UDP_PORT
@@ -340,7 +347,7 @@ def _node_drops(
             replace(hottest, match=kernel_counters.CLOSED_TUNNEL_PORT) if is_tunnel_port else hottest, node
         )
         new, per_second = _growth(flows, counters.read_at, previous)
-        yield RuleDrops(
+        row = RuleDrops(
             node,
             rule.where,
             rule.stage,
@@ -356,6 +363,7 @@ def _node_drops(
             flow=hottest,
             logical_match=rule.match,
         )
+        yield replace(row, has_grown=row.growing)
 
 
 def _group_by_rule(counters: NodeCounters, rules: RuleResolver) -> list[list[OpenFlow]]:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import NETWORK_POLICIES
 from ko_tui.backend.commands.drops.counters import RuleDrops
 from ko_tui.backend.commands.drops.rules import DESTINATION_ADDRESS, CookieRows
+from ko_tui.backend.model.facts.port_bindings import port_with_key
 from ko_tui.backend.model.flows.logical import datapaths, stage_name
-from ko_tui.backend.model.flows.openflow import port_names
+from ko_tui.backend.model.names.lookup import endpoint_of_port, owners_of_address
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import describe_rules
 from ko_tui.backend.network.policies.selected_pods import selected_pods
@@ -21,6 +24,17 @@ from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
 _DESTINATION_PORT = regex(r"\b(tcp|udp|sctp)\.dst == (\d+)")
+_NETWORK = regex(r"[0-9a-f]*[.:][0-9a-f.:]+/.+")
+_PROTOCOL = regex(r"(?:^|,)(tcp|udp|sctp|icmp)6?(?:,|$)")
+
+
+class DroppedTraffic(Struct, frozen=True):
+    """What the match of a rule reveals of its packets. An end is an endpoint, an address, a network, or ""."""
+
+    source: str = ""
+    destination: str = ""
+    protocol: str = ""
+    port: str = ""
 
 
 class DropDetails(Struct, frozen=True):
@@ -59,11 +73,11 @@ def trace_form_line(cluster: Cluster, drops: RuleDrops) -> str:
 
     Returns "" if it reveals neither end. Raises ClusterError.
     """
-    source, destination = _matched_endpoints(cluster, drops.flow.match)
-    if address := DESTINATION_ADDRESS.search(drops.logical_match):
-        destination = address[1]
-    port = _DESTINATION_PORT.search(drops.logical_match)
-    transport = f" {port[1]} {port[2]}" if port else ""
+    traffic = dropped_traffic(cluster, drops)
+    source, destination = (
+        "" if _NETWORK.fullmatch(end) else end for end in (traffic.source, traffic.destination)
+    )
+    transport = f" {traffic.protocol} {traffic.port}".rstrip()
     if not source:
         return f"only to {destination}{transport}" if destination else ""
     if destination in ("", source):
@@ -76,13 +90,35 @@ def _allowed_addresses(cluster: Cluster, port: str) -> tuple[str, ...]:
     return tuple(str(entry) for row in rows for entry in many(row["port_security"]))
 
 
-def _matched_endpoints(cluster: Cluster, match: str) -> tuple[str, str]:
-    """Return the endpoints of the logical input and output port in an OpenFlow match; "" for one that it lacks."""
-    ports = port_names(cluster, datapaths(cluster).value)
+def dropped_traffic(cluster: Cluster, drops: RuleDrops) -> DroppedTraffic:
+    """Return what the OpenFlow flow of a rule and its logical flow match on. Raises ClusterError."""
+    match = drops.flow.match
+    fields = dict(term.partition("=")[::2] for term in match.split(","))
+    source = _port_endpoint(cluster, match, "reg14") or _address_owner(cluster, fields, "src")
+    destination = _port_endpoint(cluster, match, "reg15") or _address_owner(cluster, fields, "dst")
+    if address := DESTINATION_ADDRESS.search(drops.logical_match):
+        destination = destination or address[1]
+    if protocol := _PROTOCOL.search(match):
+        number = fields.get("tp_dst", "")
+        return DroppedTraffic(source, destination, protocol[1], number if number.isdecimal() else "")
+    port = _DESTINATION_PORT.search(drops.logical_match)
+    return DroppedTraffic(source, destination, *(port.groups() if port else ()))
+
+
+def _port_endpoint(cluster: Cluster, match: str, register: str) -> str:
+    """Return the endpoint of the logical input (reg14) or output port (reg15) in an OpenFlow match, or ""."""
     keys = logical_keys(match)
-    endpoints = {endpoint.lsp: endpoint.key for endpoint in cluster.inventory().endpoints if endpoint.lsp}
+    if register not in keys:
+        return ""
+    uuids = (item.uuid for item in datapaths(cluster).value if item.tunnel_key == keys.get("metadata"))
+    uuid = next(uuids, "")
+    port = port_with_key(cluster, uuid, keys[register]) if uuid else ""
+    endpoint = endpoint_of_port(cluster, port) if port else None
+    return endpoint.key if endpoint else ""
 
-    def endpoint_in(register: str) -> str:
-        return endpoints.get(ports.get((keys.get("metadata", -1), keys.get(register, 0)), ""), "")
 
-    return endpoint_in("reg14"), endpoint_in("reg15")
+def _address_owner(cluster: Cluster, fields: Mapping[str, str], end: str) -> str:
+    """Return the only pod with the address at the "src" or "dst" end of a match, or else that address."""
+    address = fields.get(f"nw_{end}") or fields.get(f"ipv6_{end}", "")
+    owners = owners_of_address(cluster, address, "") if address and "/" not in address else []
+    return owners[0].key if len(owners) == 1 else address

@@ -14,12 +14,13 @@ from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
-from ko_tui.backend.commands.drops import kernel_counters
-from ko_tui.backend.commands.drops.node_counters import (
+from ko_tui.backend.model.facts import kernel_counters
+from ko_tui.backend.model.facts.drop_counters import (
     LOG_TO_PHY,
     NO_COOKIE,
     PORT_SECURITY_ACTIONS,
     TABLE_MISS,
+    is_foreign_drop,
 )
 from ko_tui.backend.model.facts.port_bindings import port_with_key
 from ko_tui.backend.model.facts.static_routes import why_route_unused
@@ -110,12 +111,14 @@ class RuleResolver:
         self._rows = CookieRows.of(cluster)
         self._datapaths: dict[int, DatapathInfo] = {}
         self._owners: dict[str, ObjectRef | None] = {}
+        self._cookies_without_row: set[str] = set()
 
     def load(self, flows: Iterable[OpenFlow]) -> None:
         """Read the database rows behind these flows. Raises ClusterError."""
         cookies = sorted({flow.cookie for flow in flows} - {NO_COOKIE})
         self._datapaths = {datapath.tunnel_key: datapath for datapath in datapaths(self._cluster).value}
         new = self._rows.load(self._cluster, cookies)
+        self._cookies_without_row = set(new).difference(self._rows.logical_flows, self._rows.ports)
         self._load_owners(cookies, NorthboundRows(self._cluster))
         # A policy may be newer than the cached northbound tables.
         unresolved = [
@@ -226,7 +229,8 @@ class RuleResolver:
             else None
         )
         where = f"{datapath.name if datapath else ''} {port}".strip()
-        reason = _physical_reason(flow)
+        is_without_row = flow.actions == "drop" and flow.cookie in self._cookies_without_row
+        reason = "no_row" if is_without_row else _physical_reason(flow)
         return DropRule(
             where or BRIDGE,
             tr("table {table}", table=flow.table),
@@ -245,6 +249,8 @@ def _physical_reason(flow: OpenFlow) -> str:
     """Return why a flow without a logical flow drops. Most table numbers differ by release, so its match decides."""
     if flow.priority == TABLE_MISS:
         return "implicit"
+    if is_foreign_drop(flow):
+        return "foreign"
     if flow.actions == PORT_SECURITY_ACTIONS:
         return "port_security"
     keys = logical_keys(flow.match)

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.drops.counters import RuleDrops, read_drop_counters
-from ko_tui.backend.commands.drops.node_counters import NO_COOKIE
 from ko_tui.backend.commands.drops.rules import OVS_COUNTERS
 from ko_tui.backend.commands.follow.conntrack import check_conntrack_zones
 from ko_tui.backend.commands.follow.evidence import LossEvidence, known_cause, nodes_with
@@ -17,6 +16,7 @@ from ko_tui.backend.commands.follow.netns_checks import check_neighbour_mac
 from ko_tui.backend.commands.follow.ports import check_diverting_filters
 from ko_tui.backend.commands.follow.prediction import find_openflow_difference
 from ko_tui.backend.model.facts.chassis import tunnel_address
+from ko_tui.backend.model.facts.drop_counters import NO_COOKIE
 from ko_tui.backend.model.facts.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.nodes.daemons import Disconnected

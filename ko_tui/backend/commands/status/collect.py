@@ -46,10 +46,12 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.facts.drop_counters import drop_counters
 from ko_tui.backend.model.facts.nodes import all_node_names
 from ko_tui.backend.model.facts.pods import entered_pods
 from ko_tui.backend.model.finding import Severity, causes_first
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import RaftProblem
 from ko_tui.backend.network.control_plane.summary import summarize_plane
@@ -115,6 +117,11 @@ def _checked(
             oldest_seconds=schedule.oldest_seconds,
             oldest_node_seconds=schedule.oldest_node_seconds if is_repeated else None,
             pings=count_pings(model, (*choice.due, *choice.kept)),
+            drop_counters={
+                node: counters
+                for node in (*choice.due, *choice.kept)
+                if (counters := read_or(None, drop_counters, model, node))
+            },
         )
 
 

@@ -34,6 +34,7 @@ from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.simulator import load_for_trace, update_southbound
 from ko_tui.backend.network.control_plane.raft_state import are_all_down
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.kernel import NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.ports.inside import InsidePod
@@ -173,7 +174,7 @@ def _current(
     problems = [
         problem
         for problem in (health.checked.problems if health else ())
-        if not isinstance(problem.subject, PlaneSubject | NodeLogs | NodeKernel)
+        if not isinstance(problem.subject, PlaneSubject | NodeLogs | NodeKernel | NodeDrops)
     ]
     if is_unchanged and not doubts(cluster) and problems == last.problems and endpoints == last.endpoints:
         return replace(last, confirmed_at=confirmed_at, endpoints=endpoints, pause_until=now() + pause)

@@ -129,11 +129,11 @@ class PodConnections(Struct, frozen=True):
 
 
 def describe_counts(check: TargetCheck) -> str:
-    """Return how many pods have each result: ``OVN allows 12 of 15, 3 unknown (default/underlay, …)``."""
+    """Return how many pods have each result: ``12 of 15 allowed, 3 not checked (default/underlay, …)``."""
     counts = (
         (
             check.unknown < check.traced,
-            tr("OVN allows {count:,} of {total:,}", count=check.reached, total=check.traced),
+            tr("{count:,} of {total:,} allowed", count=check.reached, total=check.traced),
         ),
         (check.failed, tr("{count:,} failing", count=check.failed)),
         (check.partly, tr("{count:,} partly failing", count=check.partly)),
@@ -151,7 +151,7 @@ def describe_unread_pods(count: int | None) -> str:
 
 
 def _unknown_count(check: TargetCheck) -> str:
-    count = tr("{count:,} unknown", count=check.unknown)
+    count = tr("{count:,} not checked", count=check.unknown)
     if not check.first_unknown:
         return count
     named = check.unknown_pods if check.unknown == 2 else [check.first_unknown]

@@ -14,6 +14,7 @@ from ko_tui.backend.model.crashes import (
     Crash,
 )
 from ko_tui.backend.model.doubts import STALE
+from ko_tui.backend.model.facts.drop_counters import NodeCounters
 from ko_tui.backend.model.facts.members import describe_unreached
 from ko_tui.backend.model.facts.nodes import CONNECTED
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
@@ -27,6 +28,7 @@ from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.gateways.nat import GATEWAYS
 from ko_tui.backend.network.gateways.pods import NAT_GATEWAY
 from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.logs import KeepsLogging
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.services.endpoints import NoEndpoints
@@ -118,6 +120,7 @@ class Health(Struct, frozen=True):
     )
     oldest_node_seconds: float | None = None  # the same for nodes alone; None if the status is not repeated
     pings: Mapping[ProbeKind, PingCount] = {}
+    drop_counters: Mapping[str, NodeCounters] = {}  # of the nodes that have any reading
     databases_unknown: bool = False
     connections: PodConnections | None = None  # once they are traced
     timeline: Timeline | None = None  # only for a live cluster
@@ -141,7 +144,7 @@ class Health(Struct, frozen=True):
         return [
             problem
             for problem in self.checked.without_explained_losses
-            if isinstance(problem.subject, NodeSubject) or problem.key == KeepsLogging.key
+            if isinstance(problem.subject, NodeSubject | NodeDrops) or problem.key == KeepsLogging.key
             if problem.severity is not Severity.INFO
         ]
 
@@ -273,7 +276,7 @@ class Health(Struct, frozen=True):
                 total=len(self.chassis),
             )
         if not problems:
-            return tr("no problem found; some objects not checked") if self.not_checked else tr("healthy")
+            return tr("healthy")
         worst, *rest = problems
         others = [finding for finding in rest if not is_consequence(finding)]
         first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)

@@ -1,4 +1,4 @@
-"""What the Status screen shows: the health of the control plane, the connections of the pods, and recent changes."""
+"""What the Status screen shows: the health of the control plane, the connections of the pods, drops and changes."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import current_traces, last_connections
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
+from ko_tui.backend.commands.status.drops import CurrentDrops, current_drops
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.log import DatabaseLog, unread_seconds
@@ -41,6 +42,7 @@ class Overview(Struct, frozen=True):
     health: Health | None
     connections: Cached[PodConnections] | None = None
     collected: Health | None = None
+    drops: CurrentDrops = CurrentDrops()
 
 
 class RecentChanges(Struct, frozen=True):
@@ -52,10 +54,14 @@ class RecentChanges(Struct, frozen=True):
 
 def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
     """Return the state of a cluster with its last traced connections. Raises KoError if it is unreachable."""
-    health = None if cluster.is_past else collect_health(cluster, cancel=cancel)
-    if health is not None:
-        share_status(cluster, health)
-    return with_last_connections(cluster, Overview(cluster_now(cluster), health, collected=health))
+    if cluster.is_past:
+        return with_last_connections(cluster, Overview(cluster_now(cluster), None))
+    health = collect_health(cluster, cancel=cancel)
+    share_status(cluster, health)
+    drops = current_drops(cluster, health.drop_counters, len(health.chassis))
+    return with_last_connections(
+        cluster, Overview(cluster_now(cluster), health, collected=health, drops=drops)
+    )
 
 
 def recent_health(cluster: Cluster, cancel: Cancel | None) -> Cached[Health]:

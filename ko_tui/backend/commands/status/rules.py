@@ -121,7 +121,7 @@ def _passed_connections(check: TargetCheck) -> Finding:
     if check.reached == check.traced:
         return finding
     if check.unknown:
-        title = tr("The path to {name} is not verified for some pods", name=tr(TARGET_PHRASES[check.target]))
+        title = tr("The path to {name} is not checked for some pods", name=tr(TARGET_PHRASES[check.target]))
         finding = replace(finding, severity=Severity.INFO, title=title)
     return replace(finding, evidence=describe_counts(check))
 

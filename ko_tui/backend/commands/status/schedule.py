@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 import threading
-from collections.abc import Collection, Hashable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 
@@ -75,6 +75,7 @@ class Schedule:
         self._suspects: Collection[str] = ()
         self._pinger_turn = 0
         self._troubled_nodes: list[str] = []
+        self._dropping_nodes: list[str] = []
         self._central_is_troubled = False
 
     def central_parts(self, costs: Mapping[str, int], version: Hashable) -> Collection[str]:
@@ -109,7 +110,9 @@ class Schedule:
                 due = due[:MAX_SUSPECTS]
             others = _shuffled(versions.keys() - due)
             if self._node_versions:
-                due += self._take_turns(others, {*suspects, *self._troubled_nodes}, len(versions))
+                troubled = {*suspects, *self._troubled_nodes, *self._dropping_nodes}
+                self._dropping_nodes = []
+                due += self._take_turns(others, troubled, len(versions))
             else:
                 due += others[: MAX_NODES - len(due)]
             self._suspects = set(suspects)
@@ -142,6 +145,11 @@ class Schedule:
         with self._lock:
             self._troubled_nodes = sorted(nodes)
             self._central_is_troubled = central
+
+    def record_drops(self, nodes: Iterable[str]) -> None:
+        """Record the nodes whose drops need another reading. The next status treats them as troubled."""
+        with self._lock:
+            self._dropping_nodes = list(nodes)
 
     @property
     def oldest_node_seconds(self) -> float:

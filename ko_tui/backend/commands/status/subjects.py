@@ -24,6 +24,7 @@ from ko_tui.backend.commands.status.model import (
 )
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
+from ko_tui.backend.model.facts.drop_counters import DROP_COUNTERS
 from ko_tui.backend.model.facts.nodes import (
     OPEN_VSWITCH,
     NoResponse,
@@ -45,6 +46,7 @@ from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.nat import GATEWAYS
+from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.kernel import IPTABLES, NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
@@ -60,7 +62,7 @@ _PARTS = {
     "Node": NODE_CONDITIONS,
     OPEN_VSWITCH: TUNNELS,
     INSIDE_PODS: INSIDE_PODS,
-    **{source: source for source in (*PLANE_SOURCES, "logs", IPTABLES, PINGER)},
+    **{source: source for source in (*PLANE_SOURCES, "logs", IPTABLES, PINGER, DROP_COUNTERS)},
     **dict.fromkeys(("Service", "EndpointSlice", "Service_Monitor"), LOAD_BALANCERS),
     **OBJECT_SOURCES,
 }
@@ -102,7 +104,7 @@ def check_scope(model: Model, scope: StatusScope) -> CheckResult:
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    subjects += (kind(node, node) for node in nodes for kind in (NodeLogs, NodeKernel))
+    subjects += (kind(node, node) for node in nodes for kind in (NodeLogs, NodeKernel, NodeDrops))
     result = check_subjects(model, subjects, types=(*CONTROL_PLANE, *TOPOLOGY, *AUDITS))
     return replace(
         result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]

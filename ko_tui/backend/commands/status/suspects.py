@@ -19,6 +19,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.kernel import NodeKernel
 from ko_tui.backend.network.nodes.logs import NodeLogs
 
@@ -60,7 +61,7 @@ def suspect_nodes(cluster: Cluster, problems: Sequence[Problem]) -> list[str]:
         *(
             node
             for problem in sorted(problems, key=lambda problem: problem.key.startswith("node."))
-            if not isinstance(problem.subject, PlaneSubject | NodeLogs | NodeKernel)
+            if not isinstance(problem.subject, PlaneSubject | NodeLogs | NodeKernel | NodeDrops)
             for node in problem.nodes
         ),
         *(node.name for node in map(Node, cluster.objects(NODES)) if node.name not in served),

@@ -1,9 +1,9 @@
-"""The Drops screen: the drop counters of all nodes, read every few seconds while it is in front."""
+"""The list of all drops: the drop counters of all nodes, read every few seconds while it is in front."""
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
@@ -42,11 +42,10 @@ NODES_PER_TURN = 16
 IDLE_SECONDS = 25.0  # between two readings while no key is pressed
 TREND_SECONDS = 60
 TREND_CELLS = 12
-NO_LOGICAL_FLOW = N_("No logical flow: ovn-controller created this flow itself.")
 
 
 class DropsScreen(DetailsScreen[RuleDrops]):
-    """A row for each rule that drops packets on a node, the busiest first."""
+    """A row for each rule that drops packets on a node, the busiest first. It opens on the ``selected`` one."""
 
     mode = "drops"
     topic = "drops"
@@ -63,17 +62,18 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             action="all",
         ),
         Command("drops.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",)),
-        Command("drops.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
+        Command("drops.logical", Shortcut.LOGICAL_FLOWS, N_("Open its flow"), N_("flow")),
         object_command("drops"),
         logs_command("drops"),
         pane_command("drops"),
         filter_command("drops"),
     )
 
-    def __init__(self) -> None:
+    def __init__(self, selected: RuleDrops | None = None) -> None:
         super().__init__()
+        self._selected = selected
         self._result: DropsResult | None = None
-        self.shows_routine = False
+        self.shows_routine = selected is not None and selected.in_kernel  # it is routine until it grows
         self._recent_rates: dict[object, deque[float]] = {}  # by the key of a row
         self._details: dict[tuple[str, str], DropDetails] = {}  # by cookie and owner
 
@@ -125,6 +125,8 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         return self._result.report if self._result is not None else None
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Result:
+        if self._selected is not None:
+            return run_query(self, Drops(previous=self.drops, node=(self._selected.node,)), session, cancel)
         if fresh or self.drops is None:
             return run_query(self, Drops(previous=self.drops), session, cancel)
         with background_work():
@@ -162,6 +164,11 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         self._result = result
         self._record_rates(report)
         self._show_rows()
+        if is_first and (selected := self._selected):
+            self.open_details_of(lambda row: row.key == selected.key)
+        self._show_notice(report, is_first=is_first, is_first_rate=is_first_rate)
+
+    def _show_notice(self, report: DropReport, *, is_first: bool, is_first_rate: bool) -> None:
         if report.faults:
             self.notices.warn(join(". ", (report.faults[0].title, report.faults[0].next_step)))
         elif report.failed:
@@ -208,6 +215,19 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             count = tr("{count}, {hidden} routine ones hidden", count=count, hidden=hidden)
         self.mark_loaded(count, self.drops.taken_at)
         self.show_details()
+
+    def crumbs(self) -> Sequence[str]:
+        return (self._selected.node if self._selected else "",)
+
+    def activate_line(self) -> None:
+        """Open the details of a rule, and from there its flow."""
+        if self.pane.display:
+            self.action_logical()
+        else:
+            super().activate_line()
+
+    async def action_back(self) -> None:
+        await (self.navigator.back() if self._selected else super().action_back())
 
     def action_all(self) -> None:
         self.shows_routine = not self.shows_routine
@@ -259,8 +279,10 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             return
         if drop.logical_match:
             open_logical_flow(self, drop.flow.match, drop.stage, drop.flow.cookie)
+        elif drop.flow.table is not None:
+            self.navigator.begin_visit("openflow", f"{drop.node} table={drop.flow.table}")
         else:
-            self.notices.warn(tr(NO_LOGICAL_FLOW))
+            self.notices.warn(tr("This counter has no flow."))
 
     def object_of(self, row: RuleDrops) -> ObjectLookup:
         if row.owner is None:

@@ -1,4 +1,4 @@
-"""The Changes screen: what changed in the network, and its effect on connections."""
+"""The list of all changes: what changed in the network, and its effect on connections."""
 
 from __future__ import annotations
 
@@ -60,8 +60,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         filter_command("changes"),
     )
 
-    def __init__(self, subject: str = "") -> None:
+    def __init__(self, subject: str = "", selected: ObjectChange | None = None) -> None:
         super().__init__()
+        self._selected = selected  # whose details it opens with
         self._opened_from_pods = bool(subject)
         if self._opened_from_pods:
             self.mode = "pods"  # keeps the Pods tab highlighted
@@ -117,7 +118,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
 
     async def action_back(self) -> None:
         """Show all changes again before leaving the screen."""
-        if not self._opened_from_pods and self._args() and not (self.pane.display or self.came_from):
+        if self._selected is not None:
+            await self.navigator.back()
+        elif not self._opened_from_pods and self._args() and not (self.pane.display or self.came_from):
             self.apply_args("")
         else:
             await super().action_back()
@@ -127,6 +130,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         return run_query(self, query, session, cancel, shows_notes=False)  # the empty table has that note
 
     def show_result(self, result: ChangesResult) -> None:
+        selected = self._selected if self._loaded is None else None
         self._loaded = result
         rows = result.change_set.listed
         self.table.empty = tr("No changes.")
@@ -142,6 +146,8 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.mark_loaded(tr("{count} since {time}", count=count, time=since))
         self.query_one(ListPanel).set_titles(HEADING, tr(":at TIME shows the cluster as it was"))
         self.show_details()
+        if selected is not None:
+            self.open_details_of(lambda row: (row.first, row.object) == (selected.first, selected.object))
         note_results(self, [row.object.path for row in rows if row.object])
         if caveats := log_caveats(result.log, result.now):
             self.notices.warn(join(" ", caveats))
@@ -166,6 +172,13 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
                 show_effect,
                 label=tr("comparing connections"),
             )
+
+    def activate_line(self) -> None:
+        """Open the effect of a change, and from there its object."""
+        if self.pane.display:
+            self.inspector.action_object()
+        else:
+            super().activate_line()
 
     def action_pods(self) -> None:
         self.shows_pods = not self.shows_pods

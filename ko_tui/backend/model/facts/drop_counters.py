@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
@@ -16,15 +15,18 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, require_success
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
-from ko_tui.backend.access.source import Cancel, ForbiddenError, ProgramStartError
-from ko_tui.backend.commands.drops.kernel_counters import failed_tools, parse_kernel_counters
+from ko_tui.backend.access.source import Cancel, ForbiddenError, NotInSnapshotError, ProgramStartError
+from ko_tui.backend.model.facts.kernel_counters import failed_tools, parse_kernel_counters
+from ko_tui.backend.model.facts.nodes import NoResponse, flow_count, node_fact
 from ko_tui.backend.model.facts.northd import ovn_version
 from ko_tui.backend.model.facts.routes import parse_links
 from ko_tui.backend.model.facts.tunnel_devices import BrokenDevice, check_tunnel_device, read_links
 from ko_tui.backend.model.flows.openflow import dump_flows
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.openflow.tables import table_numbers
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.ovn.output.kernel_statistics import (
@@ -34,8 +36,10 @@ from ko_tui.ovn.output.kernel_statistics import (
     parse_datapaths,
 )
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 
+DROP_COUNTERS = N_("drop counters")
 NO_COOKIE = "0" * 8  # of the flows that ovn-controller makes without a southbound row
 TABLE_MISS = -1  # the priority of a pseudo-flow that counts the packets for which a table had no flow
 PORT_SECURITY_ACTIONS = "load:0x1->NXM_NX_REG10[12]"  # they mark a packet whose addresses are not allowed
@@ -46,6 +50,7 @@ SMALL_NODE_FLOWS = 10_000  # up to this many, reading all flows is cheaper than 
 FULL_READ_SECONDS = 60.0  # after which all flows are read again
 _MAX_SELECTORS = 60  # each starts one ovs-ofctl
 _TIMEOUT_SECONDS = 90
+_STATUS_TIMEOUT_SECONDS = 20
 _COMMAND_NOT_FOUND = 127  # exit status of a shell
 
 _DROP_ACTIONS = regex(DROP_ACTIONS)
@@ -62,7 +67,7 @@ class NodeCounters(Struct, frozen=True):
     """The flows of a node that have dropped packets, and what is needed to read them more cheaply next time.
 
     A counter of the datapath or the kernel appears as a pseudo-flow without a table, whose match is the counter's name.
-    Times are values of time.monotonic().
+    Times are values of clock.now().
     """
 
     read_at: float
@@ -107,9 +112,47 @@ def read_node(cluster: Cluster, node: str, previous: NodeCounters | None, late: 
         flow_filter.works = False
     dump = dump_flows(cluster, node, named=False, cancel=late)
     flows = _by_key(flow for flow in dump.flows if has_dropped(flow, version))
-    return NodeCounters(
-        time.monotonic(), flows, command=dump.command, broken_device=_saved_device(cluster, node)
-    )
+    return NodeCounters(now(), flows, command=dump.command, broken_device=_saved_device(cluster, node))
+
+
+class _LastReadings(Struct):
+    by_node: dict[str, NodeCounters] = field(default_factory=dict)  # without their flows
+
+
+def drop_counters(model: Model, node: str) -> NodeCounters | None:
+    """Return the counters of a node for its checks. Raises UnreadError.
+
+    Returns None if Open vSwitch does not respond, if they were not saved, or if all flows would have to be downloaded.
+    """
+    if isinstance(flow_count(model, node), NoResponse):
+        return None
+    return _checked_counters(model, node)
+
+
+@node_fact
+def _checked_counters(cluster: Cluster, node: str) -> NodeCounters | None:
+    try:
+        return _read_in_batch(cluster, node) if cluster.live else read_node(cluster, node, None, Cancel())
+    except NotInSnapshotError:
+        return None
+    except KoError as error:
+        raise UnreadError.of(error, DROP_COUNTERS, node) from None
+
+
+def _read_in_batch(cluster: Cluster, node: str) -> NodeCounters | None:
+    last = session_state(cluster, _LastReadings).by_node
+    selection = choose_selection(last.get(node))
+    run = _run_filter(cluster, node, selection, None) if cluster.runner.allows_batches else None
+    if run is None:
+        return None
+    counters = parse_filtered(run, selection, last.get(node), ovn_version(cluster))
+    last[node] = replace(counters, flows={}, command="")
+    return counters
+
+
+def is_foreign_drop(flow: OpenFlow) -> bool:
+    """Return whether a flow drops without a cookie. OVN does that only at priority 0 (22.03 to 26.09, physical.c)."""
+    return flow.cookie == NO_COOKIE and flow.priority > 0 and flow.actions == "drop"
 
 
 def with_kernel_state(cluster: Cluster, node: str, run: CommandRun, counters: NodeCounters) -> NodeCounters:
@@ -144,7 +187,7 @@ def choose_selection(previous: NodeCounters | None) -> str:
     """Return which flows to read: all, or on a large node those that can drop and the tables that have changed."""
     if previous is None or not previous.selectors or sum(previous.sizes.values()) < SMALL_NODE_FLOWS:
         return ALL_FLOWS
-    if time.monotonic() - previous.fully_read_at > FULL_READ_SECONDS:
+    if now() - previous.fully_read_at > FULL_READ_SECONDS:
         return ALL_FLOWS
     changed = (table for table, size in previous.sizes.items() if size != previous.sizes_when_read.get(table))
     selectors = previous.selectors | {f"table={table}" for table in changed}
@@ -167,16 +210,18 @@ def parse_filtered(
     tables = list(parse_tables(run.stdout))
     flows |= _by_key(_pseudo_flows(tables, lines, version))
     sizes = {statistics.table: statistics.flows for statistics in tables}
-    now = time.monotonic()
+    read_at = now()
     if selection == ALL_FLOWS or previous is None:
-        return NodeCounters(now, flows, selectors, now, sizes, sizes, run.kubectl())
+        return NodeCounters(read_at, flows, selectors, read_at, sizes, sizes, run.kubectl())
     selected = selection.split()
     sizes_when_read = {
         table: size if f"table={table}" in selected else previous.sizes_when_read.get(table, 0)
         for table, size in sizes.items()
     }
     selectors |= previous.selectors
-    return NodeCounters(now, flows, selectors, previous.fully_read_at, sizes_when_read, sizes, run.kubectl())
+    return NodeCounters(
+        read_at, flows, selectors, previous.fully_read_at, sizes_when_read, sizes, run.kubectl()
+    )
 
 
 def parse_tables(text: str) -> Iterator[TableStatistics]:
@@ -217,12 +262,14 @@ def _port_counters(ports: Iterable[DatapathPort]) -> Iterator[tuple[str, int]]:
                     yield f"{name} {port.name}", packets
 
 
-def _run_filter(cluster: Cluster, node: str, selection: str, late: Cancel) -> CommandRun | None:
+def _run_filter(cluster: Cluster, node: str, selection: str, late: Cancel | None) -> CommandRun | None:
     """Run the filter script on a node; return None if it cannot run in this cluster."""
+    argv = (*DROPPING, selection)
     try:
-        run = run_unless_late(
-            cluster, cluster.ovs(node), (*DROPPING, selection), timeout=_TIMEOUT_SECONDS, late=late
-        )
+        if late is None:
+            run = cluster.run(cluster.ovs(node), argv, timeout=_STATUS_TIMEOUT_SECONDS)
+        else:
+            run = run_unless_late(cluster, cluster.ovs(node), argv, timeout=_TIMEOUT_SECONDS, late=late)
     except (
         ForbiddenError,
         ProgramStartError,

@@ -1,0 +1,99 @@
+"""Find the OpenFlow flows of a node that have dropped packets, and that do not come from OVN's database."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from typing import Self
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.facts.drop_counters import NO_COOKIE, drop_counters, is_foreign_drop
+from ko_tui.backend.model.facts.nodes import (
+    CONNECTED,
+    all_node_names,
+    controller_status,
+    is_controller_paused,
+    node_fact,
+)
+from ko_tui.backend.model.flows.logical import cookie_of, flow_rows
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.i18n import N_
+from ko_tui.ovn.output.dump_flows import OpenFlow
+
+
+class NodeDrops(Subject, frozen=True):
+    """The flows of a node's br-int that have dropped packets. A trace follows its own packet instead."""
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        return [cls(name, name) for name in all_node_names(model)]
+
+    def depends_on(self, model: Model) -> Iterable[Subject]:
+        return [NodeSubject.named(self.node)]
+
+    def slow_reads(self, model: Model) -> Iterable[SlowRead]:
+        if not model.may_query(self.node):
+            return ()
+        return [SlowRead(partial(drop_counters, model, self.node), self.node)]
+
+
+class ForeignDrop(Problem, frozen=True):
+    key = "node.foreign_drop"
+    title = N_("An OpenFlow flow that OVN did not create drops packets on {node}")
+    many = N_("OpenFlow flows that OVN did not create drop packets on {count} nodes")
+    evidence = "{flow}"
+    advice = N_(
+        "If it was added by mistake, remove it. To list its table: "
+        "ko-tui ofctl {node} dump-flows br-int table={table}"
+    )
+    table: int | None
+    flow: str
+
+
+class DropWithoutRow(ForeignDrop, frozen=True):
+    delay = 10.0  # a busy ovn-controller removes the flows of a deleted row late
+    title = N_("An OpenFlow flow without an SB row drops packets on {node}")
+    many = N_("OpenFlow flows without an SB row drop packets on {count} nodes")
+    effect = N_("Another program added it, or ovn-controller has not removed it.")
+    advice = N_("To list its table: ko-tui ofctl {node} dump-flows br-int table={table}")
+
+
+@NodeDrops.check
+def check_foreign_drops(model: Model, subject: NodeDrops) -> Iterator[Problem]:
+    """Check that each flow with dropped packets has a cookie, or is the default of its table."""
+    for flow in filter(is_foreign_drop, _dropping_flows(model, subject.node)):
+        yield ForeignDrop(subject, flow.table, _flow_text(flow))
+
+
+@NodeDrops.check
+def check_cookies(model: Model, subject: NodeDrops) -> Iterator[Problem]:
+    """Check that these cookies have rows, unless ovn-controller cannot follow the database."""
+    node = subject.node
+    flows = [flow for flow in _dropping_flows(model, node) if flow.cookie != NO_COOKIE]
+    if not flows or controller_status(model, node) != CONNECTED or is_controller_paused(model, node):
+        return
+    missing = _cookies_without_row(model, node, tuple(sorted({flow.cookie for flow in flows})))
+    for flow in flows:
+        if flow.cookie in missing:
+            yield DropWithoutRow(subject, flow.table, f"cookie=0x{flow.cookie},{_flow_text(flow)}")
+
+
+def _dropping_flows(model: Model, node: str) -> list[OpenFlow]:
+    counters = drop_counters(model, node) if model.may_query(node) else None
+    return [flow for flow in counters.flows.values() if flow.actions == "drop"] if counters else []
+
+
+@node_fact
+def _cookies_without_row(cluster: Cluster, _node: str, cookies: Sequence[str]) -> set[str]:
+    """Return the cookies that have no southbound row. It is a fact of the node, to be as old as its flows."""
+    missing = set(cookies)
+    for table in ("Logical_Flow", "Port_Binding", "Multicast_Group"):
+        missing -= set(map(cookie_of, flow_rows(cluster, list(missing), ("_uuid",), table)))
+    return missing
+
+
+def _flow_text(flow: OpenFlow) -> str:
+    return ",".join(filter(None, (f"table={flow.table}", f"priority={flow.priority}", flow.match)))

@@ -1,0 +1,96 @@
+"""Render the rules that drop packets now, one in each row."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from rich.cells import cell_len
+
+from ko_tui.i18n import join, tr
+from ko_tui.render.cells import short_hosts
+from ko_tui.render.drops import rate_text
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece, cut, padded
+from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.signs import sign, signed
+from ko_tui.render.status.times import age_text, clock_time
+from ko_tui.util.escaping import one_line
+
+if TYPE_CHECKING:
+    from ko_tui.backend.commands.drops.counters import RuleDrops
+    from ko_tui.backend.commands.drops.details import DroppedTraffic
+    from ko_tui.backend.commands.status.drops import CurrentDrops, DropTrend
+
+# In cells.
+_RATE = 7
+_NOVELTY = 9
+_WIDE = 100
+
+
+def drop_rows(drops: CurrentDrops, width: int) -> list[Line]:
+    """Return a row for each listed rule."""
+    hosts = short_hosts({trend.drops.node for trend, _ in drops.listed}, width // 7)
+    return [_row(trend, traffic, hosts[trend.drops.node], width) for trend, traffic in drops.listed]
+
+
+def _row(trend: DropTrend, traffic: DroppedTraffic, host: str, width: int) -> Line:
+    drops = trend.drops
+    glyph, tone = _sign(trend)
+    bars = 12 if width >= _WIDE else 4
+    room = max(0, width - _RATE - bars - _NOVELTY - 5)
+    subject = _traffic_text(traffic) or (drops.owner.path if drops.owner else "")
+    subject = "" if subject in drops.rule or subject == drops.node else f"{subject}  "
+    subject = cut(one_line(subject), room // 2 + 2, middle=True)
+    rule = cut(one_line(_rule_text(drops)), room - cell_len(subject))
+    room -= cell_len(subject + rule)
+    node = one_line(tr(" on {node}", node=host))
+    return [
+        (glyph, tone),
+        (f"{rate_text(drops):>{_RATE}} ", "strong"),
+        (f"{sparkline(trend.rates, bars):>{bars}} ", tone),
+        (subject, "name"),
+        (rule, tone if drops.is_foreign else ""),
+        (padded(node if cell_len(node) <= room else "", room + 1), "dim"),
+        (_novelty_text(trend), tone),
+    ]
+
+
+def _sign(trend: DropTrend) -> Piece:
+    if trend.drops.is_foreign:
+        return sign("critical")
+    return sign("warning" if trend.novelty in ("new", "high") else "info")
+
+
+def _traffic_text(traffic: DroppedTraffic) -> str:
+    """Return ``client → prod/api TCP 80``, without the parts that the rule does not match on."""
+    source = traffic.source.removeprefix("default/")
+    parts = (traffic.destination.removeprefix("default/"), traffic.protocol.upper(), traffic.port)
+    target = " ".join(filter(None, parts))
+    return f"{source} {glyphs().arrow} {target}".strip() if source or target else ""
+
+
+def _rule_text(drops: RuleDrops) -> str:
+    return drops.owner_label if drops.owner_label and drops.owner_label in drops.rule else drops.rule
+
+
+def _novelty_text(trend: DropTrend) -> str:
+    if trend.novelty == "new":
+        return tr("new {time}", time=clock_time(trend.since)) if trend.since else tr("new")
+    return {"high": tr("rising"), "usual": tr("as usual")}.get(trend.novelty, "")
+
+
+def no_drops_line(drops: CurrentDrops) -> Line:
+    """Return the line in place of an empty list. It has no tick, since some losses have no counter."""
+    if not drops.nodes_read:
+        return signed("unknown", tr("Not checked"))
+    return signed("info", tr("No drops counted") if drops.has_rates else tr("No drops counted by OpenFlow"))
+
+
+def drops_note(drops: CurrentDrops, shown: int) -> str:
+    """Return how many rules are not ``shown``, which nodes were read, and when."""
+    parts = [tr("+{count} more", count=drops.count - shown)] if drops.count > shown else []
+    if 0 < drops.nodes_read < drops.nodes:
+        parts.append(tr("{count:,} of {all:,} nodes read", count=drops.nodes_read, all=drops.nodes))
+    if drops.age is not None:
+        parts.append(tr("oldest {age}", age=age_text(round(drops.age * 1000))))
+    return join(", ", parts)
