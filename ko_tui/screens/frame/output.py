@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 from ko_tui.backend.commands.whois.owners import Owner, read_index
+from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.i18n import N_, tr
 from ko_tui.render.folding import FRAME
@@ -58,7 +59,10 @@ class OutputScreen(TextScreen):
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> list[Line]:
         if self.command.query.streams:
             self.report_progress(cancel, "")  # keys must not wait for its end
-        return run_inline(self._output, self._present or session, session, cancel)
+        with collecting_crashes() as crashes:
+            lines = run_inline(self._output, self._present or session, session, cancel)
+        self.report_caveats(cancel, [crash.title for crash in crashes])
+        return lines
 
     def show_result(self, result: list[Line]) -> None:
         self.view.show_lines(result, stay=True, fold=True)
