@@ -29,6 +29,7 @@ class Page(Struct, frozen=True):
 
     columns: int = 0
     options: SessionOptions = field(default_factory=SessionOptions)
+    is_screen: bool = False  # so it has keys
 
     @property
     def width(self) -> int:

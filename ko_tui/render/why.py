@@ -49,5 +49,7 @@ def _next_step(result: ReportResult, page: Page) -> list[Line]:
     """Return how to check what only a connection has, for a pod without a problem."""
     if not (result.ok and result.source):
         return []
+    if page.is_screen:
+        return spaced(text_lines(tr("Press t to trace a connection."), tone="dim"))
     command = page.options.command_line("trace", result.source, "DESTINATION")
     return spaced(text_lines(tr("To trace a connection: {command}", command=command), tone="dim"))

@@ -134,6 +134,8 @@ class Report(Struct):
         notes = {(check.severity, check.title, check.evidence) for check in causes if check.severity in NOTES}
         counts = Counter(check.severity for check in causes if check.severity not in NOTES)
         counts.update(severity for severity, _, _ in notes)
+        if skipped := counts.pop(Severity.SKIPPED, 0):
+            counts[Severity.UNKNOWN] += skipped
         levels = sorted(counts, key=RANK.__getitem__)
         return join(", ", (_count_text(level, counts[level]) for level in levels))
 
@@ -141,6 +143,8 @@ class Report(Struct):
 def _count_text(level: Severity, count: int) -> str:
     if level is Severity.WARNING:
         return plural(count, "{count} warning", "{count} warnings")
+    if level is Severity.UNKNOWN:
+        return tr("{count:,} not checked", count=count)
     return tr("{count} {level}", count=count, level=tr(str(level)))
 
 

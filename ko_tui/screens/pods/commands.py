@@ -66,7 +66,7 @@ class EndpointCommands:
     def action_reach_from(self) -> None:
         """Show which Services the endpoint can connect to."""
         if (endpoint := self._screen.selected_row()) is not None:
-            self._screen.app.push_screen(make_screen("reach", f"--from ~^{endpoint.key}$"))
+            self._screen.run_line(f"reach --from ~^{endpoint.key}$ --by pod")
 
     def action_changes(self) -> None:
         if (endpoint := self._screen.selected_row()) is not None:
@@ -79,7 +79,7 @@ class EndpointCommands:
     async def action_logical(self) -> None:
         """Open the flows in the endpoint's switch; for a Service, the switches and routers that have some."""
         if (endpoint := self._endpoint_with_flows()) is not None:
-            await self._navigator.visit("pipeline", f"{endpoint.switch} /{endpoint.key}".strip())
+            await self._navigator.visit("flows", f"{endpoint.switch} /{endpoint.key}".strip())
 
     async def action_openflow(self) -> None:
         endpoint = self._endpoint_with_flows()

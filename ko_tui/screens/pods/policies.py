@@ -115,11 +115,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
             super().activate_line()
 
     def on_link_pane_opened(self, event: LinkPane.Opened) -> None:
-        """Open a pod: its row, or its checks if the Pods screen is below this one."""
-        if self._only:
-            self.run_line(f"why {event.link.path}")
-        else:
-            self.navigator.begin_visit("pods", rows_of(event.link.kind, event.link.path))
+        self.navigator.open_above("pods", rows_of(event.link.kind, event.link.path))
 
     async def action_back(self) -> None:
         await (self.navigator.back() if self._only else super().action_back())

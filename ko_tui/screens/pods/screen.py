@@ -19,7 +19,7 @@ from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_comma
 from ko_tui.screens.pods.column_commands import ColumnCommands
 from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
 from ko_tui.screens.pods.details import EndpointDetails
-from ko_tui.screens.pods.filter import PodTableFilter, parse_pod_filter
+from ko_tui.screens.pods.filter import PodFilter, PodTableFilter, parse_pod_filter
 from ko_tui.screens.pods.groups import GroupKey, SubnetFacts
 from ko_tui.screens.pods.links import open_policy, rows_of
 from ko_tui.screens.pods.rows import group_sentence, row_sentence
@@ -316,8 +316,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self._views.clear()
         self.filter_changed(str(replace(pod_filter, by="")) if pod_filter.by else text)
         self.table.focus()
-        if pod_filter.by:
-            self._group_by(pod_filter.by if pod_filter.by in HEADINGS else "")
+        if pod_filter.by or pod_filter.subnet or pod_filter.vpc:
+            self._group_by(_grouping(pod_filter))
 
     def action_problems(self) -> None:
         """Sort by the state of the network, and clear a filter that hides every problem."""
@@ -423,15 +423,14 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             open_policy(self, _reference(event.link.kind, event.link.path))
 
     def _open_rows(self, text: str) -> None:
-        """List the rows of a filter, until Esc. Those of a subnet or VPC are below its addresses."""
+        """List the rows of a filter, until Esc."""
         entry = self.table.entry
         self._views.append(
             _View(self.filter_text(), self.table.by, entry.key if entry else "", self.pane.display)
         )
         self.close_pane()
         self.filter_changed(text)
-        pod_filter = parse_pod_filter(text)
-        self._group_by("subnet" if pod_filter.subnet or pod_filter.vpc else "")
+        self._group_by(_grouping(parse_pod_filter(text)))
 
     def _restore(self, view: _View) -> None:
         self.filter_changed(view.filter)
@@ -477,6 +476,13 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if group := self.table.current_group:
             return group.key[-1]
         return self.table.current.key if self.table.current is not None else ""
+
+
+def _grouping(pod_filter: PodFilter) -> str:
+    """Return how to group the rows of a filter. Those of a subnet or VPC are below its addresses."""
+    if pod_filter.by:
+        return pod_filter.by if pod_filter.by in HEADINGS else ""
+    return "subnet" if pod_filter.subnet or pod_filter.vpc else ""
 
 
 def _reference(kind: str, path: str) -> ObjectRef:

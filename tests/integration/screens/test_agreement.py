@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
 import pytest
@@ -44,7 +43,7 @@ async def result_of(driven: Driven, line: str) -> str:
 async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
     cluster = open_model()
     async with running(
-        open_session=lambda: cluster, settings=Settings(start="what-if"), settle=False
+        open_session=lambda: cluster, settings=Settings(start="console"), settle=False
     ) as driven:
         assert "▷" in await result_of(driven, "reach default/server icmp --from client")
         put_in_doubt(cluster)
@@ -54,8 +53,8 @@ async def test_a_stale_database_shows_on_each_screen(running: Running) -> None:
         for line in ("reach --from client --to hairpin", "map"):
             await result_of(driven, line)
             await driven.sees(DOUBT)
-            assert json.loads(driven.app.screen.raw_text()[0])["ok"] is None, line
-        assert driven.app.screen.count_text == "state unknown"
+            await result_of(driven, f"{line} --json")
+            assert '"ok": null' in driven.app.screen.save_text(), line
         await driven.traced("default/client default/server tcp 80")
         assert "▷" not in driven.text().splitlines()[2]
         await result_of(driven, "when")
@@ -69,14 +68,14 @@ async def test_refused_policies_are_not_reported_as_absent(
 ) -> None:
     cluster = refusing(NETWORK_POLICIES, monkeypatch)
     async with running(
-        open_session=lambda: cluster, settings=Settings(start="what-if"), settle=False
+        open_session=lambda: cluster, settings=Settings(start="console"), settle=False
     ) as driven:
         assert "has none" not in await result_of(driven, "netpol")
         await driven.sees(REFUSAL)
 
 
 async def test_screens_have_the_notes_and_errors_of_their_commands(running: Running) -> None:
-    async with running(open_session=open_demo, settings=Settings(start="what-if"), settle=False) as driven:
+    async with running(open_session=open_demo, settings=Settings(start="console"), settle=False) as driven:
         await result_of(driven, "reach sts/web --from client")
         await driven.sees("using default/web-0")
         await driven.command("changes svc/default/wbe")
@@ -85,7 +84,7 @@ async def test_screens_have_the_notes_and_errors_of_their_commands(running: Runn
 
 @pytest.mark.slow
 async def test_the_trace_screen_has_the_dns_lookup(running: Running) -> None:
-    async with running(open_session=open_demo, settings=Settings(start="what-if"), settle=False) as driven:
+    async with running(open_session=open_demo, settings=Settings(start="console"), settle=False) as driven:
         await result_of(driven, "trace from default/web-0")
         driven.app.screen.field("destination").value = "http://10-16-0-11.default.pod.cluster.local"
         await driven.sees("cannot reach DNS")

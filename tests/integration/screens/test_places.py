@@ -43,8 +43,8 @@ async def test_a_place_keeps_its_filter_and_its_line(running: Running) -> None:
         await driven.press("slash")
         await driven.type("coredns")
         await driven.press("enter", "j")
-        await driven.press("8")
-        await driven.until(lambda: driven.app.current_mode == "map")
+        await driven.press("1")
+        await driven.until(lambda: driven.app.current_mode == "status")
         await driven.press("escape", "2")
         await driven.until(lambda: driven.app.current_mode == "pods")
         screen = driven.app.screen
@@ -122,7 +122,7 @@ def test_each_shortcut_is_used_and_runs_one_command_per_screen() -> None:
     ("typed", "wanted"),
     [
         ("trace", "go.trace"),
-        ("lf", "go.pipeline"),
+        ("lf", "go.flows"),
         ("networkpolicy", "go.netpol"),
         ("np", "go.netpol"),
         ("services", "go.pods"),

@@ -70,3 +70,14 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
         await driven.until(lambda: driven.app.screen.pane.selected)
         await driven.press("enter")
         await driven.until(lambda: [row.key for row in table.shown()] == ["prod/db-0"])
+
+
+@drives("output.trace")
+async def test_why_on_a_healthy_pod_leads_to_a_trace(running: Running) -> None:
+    async with running((80, 24), open_session=open_model) as driven:
+        driven.app.screen.table.select("vpc2/tenant-a")
+        await driven.press("right", "enter")
+        await driven.sees("✔ The network of vpc2/tenant-a", "✔ Scheduled", "Press t")
+        await driven.press("t")
+        await driven.opened("trace")
+        await driven.until(lambda: driven.app.screen.field("source").value == "vpc2/tenant-a")

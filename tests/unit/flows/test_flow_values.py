@@ -10,7 +10,7 @@ from ko_tui.backend.model.flows.openflow import dump_flows
 from ko_tui.ovn.output.dump_flows import rates
 from ko_tui.render.flows.openflow_rules import OpenFlowRules
 from ko_tui.render.flows.pipeline import LogicalRules
-from tests.support.saved import open_demo
+from tests.integration.screens.conftest import open_demo
 
 MAC = "0a:00:00:00:00:01"
 
@@ -62,4 +62,4 @@ def test_the_drops_of_tables_are_those_of_the_command() -> None:
     nodes = (end.name for end in demo.inventory().endpoints if end.kind == "node")
     dumps = (dump_flows(demo, node) for node in nodes)
     drops = sum(table.drops for dump in dumps for table in counted_tables(dump, rates((), dump.flows, 0)))
-    assert drops == sum(row.packets for row in Drops(all=True).run(demo).rules) > 0
+    assert drops == sum(row.packets for row in Drops(all=True).run(demo).drops) > 0

@@ -17,10 +17,12 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop, NodeDrops
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.screens.pods.groups import MAX_PEEKED, Outline, make_groups
+from tests.integration.screens.conftest import open_demo
 from tests.support.model_session import model
-from tests.support.saved import open_demo, open_model
+from tests.support.saved import open_model
 
 __all__ = ["model"]
 
@@ -59,6 +61,9 @@ def test_what_was_not_checked_has_no_good_result(model: Cluster) -> None:
     assert port_and_dns() == [Outcome.ALLOWED] * 2
     survey.checks = replace(checks, result=CheckResult(unread={None: [UnreadError("late", is_error=True)]}))
     assert port_and_dns() == [Outcome.NOT_CHECKED] * 2
+    foreign = ForeignDrop(NodeDrops("kube-ovn-worker", "kube-ovn-worker"), 0, "udp")
+    survey.checks = replace(checks, result=CheckResult([foreign]))
+    assert port_and_dns() == [Outcome.DELIVERED, Outcome.NOT_CHECKED]
     survey.checks = checks
     survey.traces = replace(survey.traces, is_stale=True)
     assert port_and_dns()[1] is Outcome.NOT_CHECKED

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.drops.node_counters import has_dropped
 from ko_tui.backend.commands.drops.rules import only_enforces
+from ko_tui.backend.model.facts.drop_counters import has_dropped
 from ko_tui.backend.model.flows.openflow import NodeFlows
 from ko_tui.backend.model.flows.openflow_tables import openflow_tables
 from ko_tui.backend.model.flows.pipeline import RuleTable

@@ -36,7 +36,6 @@ from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.subnets.vpcs import MAX_OVERLAPS_NAMED, overlapping_vpcs
 from ko_tui.i18n import abbreviate, plural, tr
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 
@@ -83,9 +82,7 @@ def _entry(
 ) -> MapEntry:
     """Return the entry for the Kubernetes object ``kind``/``name``, with its problems."""
     problems = list(check_map(model).problems[kind, name])
-    return MapEntry(
-        entry_kind, name, address, details=tuple(details), problems=problems, ref=ObjectRef(kind, name)
-    )
+    return MapEntry(entry_kind, name, address, details=tuple(details), problems=problems)
 
 
 def _vpc_entries(model: Model) -> list[MapEntry]:
@@ -105,11 +102,9 @@ def _vpc_entries(model: Model) -> list[MapEntry]:
 
 
 def _sum_up(vpc: MapEntry, default_vpc: str) -> None:
-    """Set the ports, the sender and the details of a VPC from the entries below it."""
+    """Set the ports and the details of a VPC from the entries below it."""
     subnets = vpc.children("subnet")
     vpc.ports = sum(subnet.ports or 0 for subnet in subnets)
-    if subnets:
-        vpc.sender = max(subnets, key=lambda subnet: subnet.ports or 0).sender
     vpc.details = (plural(len(subnets), "{count} subnet", "{count} subnets"),)
     if vpc.name != default_vpc and not vpc.children("gateway"):
         vpc.details += (tr("no external gateway"),)
@@ -122,10 +117,6 @@ def _subnet_entry(model: Model, subnet: Subnet) -> MapEntry:
     endpoints = _endpoints_by_subnet(model).get(subnet.name, [])
     entry.ports = len(endpoints)
     entry.free_ips = subnet.free_ips
-    if endpoints:
-        entry.sender = min(
-            endpoints, key=lambda endpoint: endpoint.kind == "node"
-        ).key  # a pod, if there is one
     return entry
 
 
@@ -212,7 +203,6 @@ def _gateway_entry(model: Model, vpc: str, port: str, address: str, node: str) -
         details=(tr("active on {node}", node=node) if node else tr("not active on any node"),),
         problems=list(_gateway_problems(model, f"cr-{port}", node)),
         entries=_nat_entries(model, OvnEip, eips, vpc),
-        ref=ObjectRef("Subnet", external_subnet),
     )
 
 
@@ -263,9 +253,7 @@ def _nat_rule_entry(model: Model, rule: NatRuleObject, address: str) -> MapEntry
     )
     name = (rule.spec.vpc_subnet if isinstance(rule, OvnNatRule) else "") or pod
     target = f"{name} ({internal})" if name else internal
-    entry = _entry(model, "nat", rule.kind, rule.name, address, [_nat_rule_text(rule, target)])
-    entry.sender = pod
-    return entry
+    return _entry(model, "nat", rule.kind, rule.name, address, [_nat_rule_text(rule, target)])
 
 
 def _nat_rule_text(rule: NatRuleObject, target: str) -> str:
@@ -288,7 +276,7 @@ def _peerings(model: Model, name: str) -> Iterator[MapEntry]:
     if name not in vpcs:
         return
     for peering in vpcs[name].spec.vpc_peerings:
-        yield MapEntry("peering", peering.remote_vpc, peering.local_address, ref=ObjectRef("Vpc", name))
+        yield MapEntry("peering", peering.remote_vpc, peering.local_address)
 
 
 def _provider_entry(model: Model, provider: ProviderNetwork) -> MapEntry:

@@ -22,6 +22,7 @@ from ko_tui.backend.model.findings import in_brief, pod_finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -106,6 +107,11 @@ class _CellMaker:
             for target in TARGET_NAMES
         }
         self._marked = checks.problems.names | traces.names
+        self._foreign_drops = {  # by node; the logical flows do not show which packets they affect
+            problem.subject.node: _not_checked(pod_finding(problem, checks.namespace))
+            for problem in checks.result.problems
+            if isinstance(problem, ForeignDrop)
+        }
         self._shared: dict[Hashable, PodCells] = {}
 
     def shared(self, end: Endpoint, key: str, state: Finding) -> PodCells:
@@ -158,7 +164,8 @@ class _CellMaker:
         cell = self._traced[target].get(end.key) or _untraced(end, target)
         if cell.outcome in (Outcome.FAILS, Outcome.BLOCKED):
             return cell
-        return replace(self._undecided(end) or cell, packet=cell.packet)
+        doubt = self._foreign_drops.get(end.node) if cell.outcome is Outcome.ALLOWED else None
+        return replace(self._undecided(end) or doubt or cell, packet=cell.packet)
 
     def _policy(self, end: Endpoint, paths: Iterable[Cell]) -> Cell:
         cell = self._policy_result(end, paths)

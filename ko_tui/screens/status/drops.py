@@ -1,9 +1,9 @@
-"""The Drops screen: the drop counters of all nodes, read every few seconds while it is in front."""
+"""The list of all drops: the drop counters of all nodes, read every few seconds while it is in front."""
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
@@ -14,6 +14,7 @@ from ko_tui.backend.commands.drops.details import DropDetails, drop_details, tra
 from ko_tui.backend.commands.drops.query import Drops, DropsResult
 from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.query_parser import CommandLineParser
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, rate_text, top_rule, uncounted_text
 from ko_tui.render.lines import Piece
@@ -21,7 +22,7 @@ from ko_tui.render.sparkline import sparkline
 from ko_tui.screens.frame.age import age_piece, is_old
 from ko_tui.screens.frame.jumps import open_logical_flow
 from ko_tui.screens.frame.links import flow_object
-from ko_tui.screens.frame.prompt.command_words import read_words
+from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.util.escaping import json_text
@@ -42,11 +43,10 @@ NODES_PER_TURN = 16
 IDLE_SECONDS = 25.0  # between two readings while no key is pressed
 TREND_SECONDS = 60
 TREND_CELLS = 12
-NO_LOGICAL_FLOW = N_("No logical flow: ovn-controller created this flow itself.")
 
 
 class DropsScreen(DetailsScreen[RuleDrops]):
-    """A row for each rule that drops packets on a node, the busiest first."""
+    """A row for each rule that drops packets on a node, the busiest first. It opens on the ``selected`` one."""
 
     mode = "drops"
     topic = "drops"
@@ -63,17 +63,18 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             action="all",
         ),
         Command("drops.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",)),
-        Command("drops.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
+        Command("drops.logical", Shortcut.LOGICAL_FLOWS, N_("Open its flow"), N_("flow")),
         object_command("drops"),
         logs_command("drops"),
         pane_command("drops"),
         filter_command("drops"),
     )
 
-    def __init__(self) -> None:
+    def __init__(self, selected: RuleDrops | None = None) -> None:
         super().__init__()
+        self._selected = selected
         self._result: DropsResult | None = None
-        self.shows_routine = False
+        self.shows_routine = selected is not None and selected.in_kernel  # it is routine until it grows
         self._recent_rates: dict[object, deque[float]] = {}  # by the key of a row
         self._details: dict[tuple[str, str], DropDetails] = {}  # by cookie and owner
 
@@ -113,11 +114,12 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         return sparkline([0.0, *rates], TREND_CELLS) if rates is not None else ""
 
     def apply_args(self, args: str) -> None:
-        """Show what ``ko-tui drops ARGS`` lists. Any other text is a filter."""
-        given = read_words("drops", args)
-        self.shows_routine = "--all" in given.options
+        """Show what ``ko-tui drops ARGS`` lists. Text after a slash is a filter."""
+        words, text = split_filter(args)
+        given = CommandLineParser("drops").parse_command([], split_words(words)).options
+        self.shows_routine = given.all
         self._show_rows()
-        super().apply_args(given.rest)
+        super().apply_args(text)
 
     @property
     def drops(self) -> DropReport | None:
@@ -125,6 +127,8 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         return self._result.report if self._result is not None else None
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Result:
+        if self._selected is not None:
+            return run_query(self, Drops(previous=self.drops, node=(self._selected.node,)), session, cancel)
         if fresh or self.drops is None:
             return run_query(self, Drops(previous=self.drops), session, cancel)
         with background_work():
@@ -162,6 +166,11 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         self._result = result
         self._record_rates(report)
         self._show_rows()
+        if is_first and (selected := self._selected):
+            self.open_details_of(lambda row: row.key == selected.key)
+        self._show_notice(report, is_first=is_first, is_first_rate=is_first_rate)
+
+    def _show_notice(self, report: DropReport, *, is_first: bool, is_first_rate: bool) -> None:
         if report.faults:
             self.notices.warn(join(". ", (report.faults[0].title, report.faults[0].next_step)))
         elif report.failed:
@@ -208,6 +217,19 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             count = tr("{count}, {hidden} routine ones hidden", count=count, hidden=hidden)
         self.mark_loaded(count, self.drops.taken_at)
         self.show_details()
+
+    def crumbs(self) -> Sequence[str]:
+        return (self._selected.node if self._selected else "",)
+
+    def activate_line(self) -> None:
+        """Open the details of a rule, and from there its flow."""
+        if self.pane.display:
+            self.action_logical()
+        else:
+            super().activate_line()
+
+    async def action_back(self) -> None:
+        await (self.navigator.back() if self._selected else super().action_back())
 
     def action_all(self) -> None:
         self.shows_routine = not self.shows_routine
@@ -259,8 +281,10 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             return
         if drop.logical_match:
             open_logical_flow(self, drop.flow.match, drop.stage, drop.flow.cookie)
+        elif drop.flow.table is not None:
+            self.navigator.begin_visit("openflow", f"{drop.node} table={drop.flow.table}")
         else:
-            self.notices.warn(tr(NO_LOGICAL_FLOW))
+            self.notices.warn(tr("This counter has no flow."))
 
     def object_of(self, row: RuleDrops) -> ObjectLookup:
         if row.owner is None:

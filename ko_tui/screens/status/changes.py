@@ -1,4 +1,4 @@
-"""The Changes screen: what changed in the network, and its effect on connections."""
+"""The list of all changes: what changed in the network, and its effect on connections."""
 
 from __future__ import annotations
 
@@ -12,12 +12,13 @@ from ko_tui.backend.commands.changes.effect import change_effect
 from ko_tui.backend.commands.changes.query import Changes, ChangesResult
 from ko_tui.backend.commands.query import to_json
 from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.query_parser import CommandLineParser
 from ko_tui.render.changes import detail_lines, effect_lines
 from ko_tui.render.columns import Column
 from ko_tui.render.database_log import log_caveats, moment_text
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.frame.demo_guide import note_results
-from ko_tui.screens.frame.prompt.command_words import read_words, split_filter
+from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.screens.frame.timeline import TimeLine
@@ -60,8 +61,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         filter_command("changes"),
     )
 
-    def __init__(self, subject: str = "") -> None:
+    def __init__(self, subject: str = "", selected: ObjectChange | None = None) -> None:
         super().__init__()
+        self._selected = selected  # whose details it opens with
         self._opened_from_pods = bool(subject)
         if self._opened_from_pods:
             self.mode = "pods"  # keeps the Pods tab highlighted
@@ -100,14 +102,14 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
 
     def apply_args(self, args: str) -> None:
         """Show what ``ko-tui changes ARGS`` lists. Text after a slash is a filter."""
-        given = read_words("changes", args)
-        subject, text = split_filter(given.rest)
+        words, text = split_filter(args)
+        given = CommandLineParser("changes").parse_command([], split_words(words)).options
         previous_args = self._args()
-        self.subject = subject
-        self.since = given.value("--since")
-        self.namespace = given.value("-n")
-        self.shows_pods = "--all" in given.options
-        if "--effects" in given.options:
+        self.subject = given.object
+        self.since = given.since
+        self.namespace = given.namespace
+        self.shows_pods = given.all
+        if given.effects:
             self.pane.display = True
         self.filter_changed(text)
         if self._args() != previous_args:
@@ -117,7 +119,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
 
     async def action_back(self) -> None:
         """Show all changes again before leaving the screen."""
-        if not self._opened_from_pods and self._args() and not (self.pane.display or self.came_from):
+        if self._selected is not None:
+            await self.navigator.back()
+        elif not self._opened_from_pods and self._args() and not (self.pane.display or self.came_from):
             self.apply_args("")
         else:
             await super().action_back()
@@ -127,6 +131,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         return run_query(self, query, session, cancel, shows_notes=False)  # the empty table has that note
 
     def show_result(self, result: ChangesResult) -> None:
+        selected = self._selected if self._loaded is None else None
         self._loaded = result
         rows = result.change_set.listed
         self.table.empty = tr("No changes.")
@@ -142,6 +147,8 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.mark_loaded(tr("{count} since {time}", count=count, time=since))
         self.query_one(ListPanel).set_titles(HEADING, tr(":at TIME shows the cluster as it was"))
         self.show_details()
+        if selected is not None:
+            self.open_details_of(lambda row: (row.first, row.object) == (selected.first, selected.object))
         note_results(self, [row.object.path for row in rows if row.object])
         if caveats := log_caveats(result.log, result.now):
             self.notices.warn(join(" ", caveats))
@@ -166,6 +173,13 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
                 show_effect,
                 label=tr("comparing connections"),
             )
+
+    def activate_line(self) -> None:
+        """Open the effect of a change, and from there its object."""
+        if self.pane.display:
+            self.inspector.action_object()
+        else:
+            super().activate_line()
 
     def action_pods(self) -> None:
         self.shows_pods = not self.shows_pods
