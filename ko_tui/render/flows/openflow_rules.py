@@ -37,6 +37,7 @@ FIRST_MULTICAST_KEY = 0x8000  # ovn-sb(5), Multicast_Group
 MAX_PHRASES = 3  # of the actions in a row
 _ENTERS = regex(r"load:(0x[\da-f]+)->OXM_OF_METADATA\[\],load:(0x[\da-f]+)->NXM_NX_REG14\[\]")
 _IN_PORT = regex(r"\bin_port=(\d+)")
+_CLEARS_VERDICT = "load:0->OXM_OF_PKT_REG4"
 _FROM_TUNNEL = "move:NXM_NX_TUN_ID"
 _BOOKKEEPING = regex(r"(?:push|pop|move):|.*->(?:NXM_NX_REG1[123]|NXM_NX_TUN|tun_|NXM_OF_IN_PORT)[^()]*$")
 _KEY_FIELDS = {
@@ -179,6 +180,8 @@ class OpenFlowRules:
         if answer := openflow_value(flow.actions):
             return answer, tr("replies to each with its address")
         actions = whole_actions(flow.actions)
+        if all(action.startswith(_CLEARS_VERDICT) for action in actions):  # and goes to no other table
+            actions = ["drop"]
         main = [action for action in actions if not _BOOKKEEPING.match(action)] or actions
         if len(main) > 1 and main[-1].startswith("resubmit"):
             main.pop()

@@ -69,7 +69,8 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
         await driven.press("tab")
         await driven.until(lambda: driven.app.screen.pane.selected)
         await driven.press("enter")
-        await driven.until(lambda: [row.key for row in table.shown()] == ["prod/db-0"])
+        await opens(driven, "PodsScreen")
+        await driven.until(lambda: [row.key for row in driven.app.screen.table.shown()] == ["prod/db-0"])
 
 
 @drives("output.trace")

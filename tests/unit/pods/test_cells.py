@@ -18,6 +18,8 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop, NodeDrops
+from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.screens.pods.groups import MAX_PEEKED, Outline, make_groups
 from tests.integration.screens.conftest import open_demo
@@ -33,13 +35,20 @@ def surveyed(cluster: Cluster, *keys: str) -> PodSurvey:
     return survey
 
 
+def traced(cluster: Cluster, request: TraceRequest) -> Outcome:
+    try:
+        return trace_request(cluster, request).outcome
+    except ProbeNotAllowedError:  # the MAC address of a physical gateway is not known
+        return Outcome.NOT_CHECKED
+
+
 @pytest.mark.sweep
 @pytest.mark.parametrize("open_cluster", [open_demo, pytest.param(open_model, marks=pytest.mark.slow)])
 def test_each_cell_agrees_with_its_trace(open_cluster: Callable[[], Cluster]) -> None:
     cluster = open_cluster()
     endpoints = {end.key: end for end in cluster.inventory().endpoints}
     pairs = {
-        (key, name): (cell.outcome, trace_request(cluster, request).outcome)
+        (key, name): (cell.outcome, traced(cluster, request))
         for key, row in surveyed(cluster).cells().items()
         for name, cell in row.cells.items()
         if (request := cell.request(endpoints[key]))
