@@ -12,7 +12,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
+from ko_tui.backend.commands.status.overview import read_overview
 from ko_tui.backend.model.flows.owners import NorthboundRows
+from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from tests.lab.command_line import CommandLine
 from tests.support.drop_traffic import (
     KINDS,
@@ -175,3 +177,24 @@ def test_packets_that_pass_the_mtu_check_are_no_drops(session: Cluster, lab_clus
     finally:
         lab_cluster.nbctl("remove", *port, "options", "gateway_mtu")
         lab_cluster.sync()
+
+
+@pytest.mark.parametrize("cookie", ["0", pytest.param("0xbad", marks=pytest.mark.slow)])
+def test_a_flow_that_ovn_did_not_create_is_a_problem(running_lab: RunningLab, cookie: str) -> None:
+    lab = running_lab.cluster
+    node = lab.node_place("kube-ovn-worker")
+    flow = "table=0,priority=500,tcp,nw_src=10.16.0.11,tp_dst=8099"
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+    node.run("ovs-ofctl", "add-flow", "br-int", f"cookie={cookie},{flow},actions=drop")
+    try:
+        assert not lab.ask("default/server", "10.16.0.13", 8099, seconds=0.3)
+        lab.wait_for_counters()
+        with contextlib.closing(open_session(options)) as cluster:
+            overview = read_overview(cluster)
+    finally:
+        node.run("ovs-ofctl", "--strict", "del-flows", "br-int", flow)
+    (problem,) = (item for item in overview.health.checked.problems if isinstance(item, ForeignDrop))
+    assert problem.flow.endswith(flow)
+    trend, traffic = overview.drops.listed[0]
+    assert trend.drops.is_foreign
+    assert (traffic.protocol, traffic.port) == ("tcp", "8099")

@@ -37,7 +37,8 @@ def _row(trend: DropTrend, traffic: DroppedTraffic, host: str, width: int) -> Li
     drops = trend.drops
     glyph, tone = _sign(trend)
     bars = 12 if width >= _WIDE else 4
-    room = max(0, width - _RATE - bars - _NOVELTY - 5)
+    rate = rate_text(drops).rjust(_RATE)
+    room = max(0, width - len(rate) - bars - _NOVELTY - 5)
     subject = _traffic_text(traffic) or (drops.owner.path if drops.owner else "")
     subject = "" if subject in drops.rule or subject == drops.node else f"{subject}  "
     subject = cut(one_line(subject), room // 2 + 2, middle=True)
@@ -46,7 +47,7 @@ def _row(trend: DropTrend, traffic: DroppedTraffic, host: str, width: int) -> Li
     node = one_line(tr(" on {node}", node=host))
     return [
         (glyph, tone),
-        (f"{rate_text(drops):>{_RATE}} ", "strong"),
+        (f"{rate} ", "strong"),
         (f"{sparkline(trend.rates, bars):>{bars}} ", tone),
         (subject, "name"),
         (rule, tone if drops.is_foreign else ""),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 BORDER = 2  # rows around a panel
+ROOMY = 28  # rows, from which the banner has large letters
 TALL = 40  # rows, from which the tiles have details
 
 
@@ -47,6 +48,8 @@ def share_heights(height: int, full: Heights, wanted: int, required: int) -> Hei
     A part is hidden only to leave the ``required`` rows.
     """
     heights = full if height >= TALL else full._replace(tiles=min(3, full.tiles))
+    if height < ROOMY:
+        heights = heights._replace(banner=min(3, full.banner))
     for steps, rows in ((_SHRINK, max(wanted, required)), (_HIDE, required)):
         for part, limit in steps:
             if heights.total + rows + BORDER > height:

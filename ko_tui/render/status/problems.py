@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.commands.status.consequences import UNREACHABLE, connection_findings
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.i18n import tr
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
@@ -105,6 +106,10 @@ def _listed(finding: Finding) -> ListedProblem:
     if finding.key.startswith(UNREACHABLE) and finding.facts["destination"]:
         words = (finding.facts[fact] for fact in ("pod", "destination", "protocol", "port"))
         return ListedProblem(finding, command=" ".join(["trace", *map(str, filter(None, words))]))
+    if finding.key == ForeignDrop.key:
+        return ListedProblem(
+            finding, command=f"openflow {finding.facts['node']} table={finding.facts['table']}"
+        )
     if finding.key.startswith("service."):
         return ListedProblem(finding, command=f"why svc/{finding.object}")
     is_about_pod = finding.object and (

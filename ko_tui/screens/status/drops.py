@@ -204,15 +204,15 @@ class DropsScreen(DetailsScreen[RuleDrops]):
         if not rows:
             self.table.empty = _empty_text(self.drops)
         self.table.show(rows, follow=not self.pane.display)
-        count = plural(len(rows), "{count} counter", "{count} counters by node", none="no drops")
+        count = plural(len(rows), "{count} counter", "{count} counters", none="no drops")
         if not rows and self._result is not None and _is_unknown(self._result):
-            count = tr("state unknown")
+            count = tr("not checked")
         if self.drops.faults:
             count = plural(
                 len(self.drops.faults), "{count} node without tunnels", "{count} nodes without tunnels"
             )
         if hidden := len(self.drops.rows) - len(rows):
-            count = tr("{count}, {hidden} routine ones hidden", count=count, hidden=hidden)
+            count = tr("{count}, {hidden} hidden", count=count, hidden=hidden)
         self.mark_loaded(count, self.drops.taken_at)
         self.show_details()
 

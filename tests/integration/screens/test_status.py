@@ -270,7 +270,7 @@ async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
     looked = Looked()
     async with running((100, 30), open_session=looked.open, dashboard=True) as driven:
         assert isinstance(driven.app.screen, StatusScreen)
-        await driven.press("2", "f3", "6", "colon", "s", "y")
+        await driven.press("2", "f3", "D", "C", "colon", "s", "y")
         assert driven.app.current_mode == "status" and isinstance(driven.app.screen, StatusScreen)
         assert "Saved" not in driven.text() and "opied" not in driven.text()
         assert "Something is wrong, number 0" in driven.text()
@@ -289,8 +289,8 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
     async with running((120, 60), open_session=looked.open) as driven:
         screen = await at_status(driven)
         await driven.settled()  # the last change arrives by itself
-        await driven.sees("Last hour", "logical flows")
-        cells, rows = ShownCells(), range(screen.board.region.y + 1, screen.board.hour.region.y)
+        await driven.sees("last hour", "logical flows")
+        cells, rows = ShownCells(), range(screen.board.region.y + 1, screen.board.drops.region.y)
 
         def sent() -> list[int]:
             """Return the lines of the terminal to which something is sent, above the last hour, whose times move."""
@@ -308,7 +308,7 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
 @drives("status.pane")
 async def test_a_small_terminal_shows_every_member_whole(running: Running) -> None:
     async with running((60, 30), open_session=open_model, settings=Settings(start="status")) as driven:
-        await driven.press("tab", "tab", "enter")  # the last hour, the first tile
+        await driven.press("tab", "tab", "tab", "enter")  # drops, changes, the first tile
         shown = await driven.sees("NORTHD", "ovn-centr")
         rows = [line.split() for line in shown.splitlines() if line.startswith(" ovn-centr")]
         assert len(rows) == 3 and {row[-1] for row in rows} == {"active", "standby"}

@@ -10,7 +10,16 @@ from typing import Any
 
 from ko_tui.backend.access.source import ExecResult, NotInSnapshotError
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.network.nodes import conditions, daemons, devices, kernel, logs, registration, tunnels
+from ko_tui.backend.network.nodes import (
+    conditions,
+    daemons,
+    devices,
+    foreign_flows,
+    kernel,
+    logs,
+    registration,
+    tunnels,
+)
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
@@ -41,6 +50,11 @@ def _output(pattern: str, output: str | ExecResult) -> _Change:
 
 def _edit_links(old: str, new: str) -> _Change:
     return lambda cluster: cluster.edit_output(NODE, "^ip addr", lambda text: re.sub(old, new, text))
+
+
+def _add_drop_flow(cookie: str) -> _Change:
+    flow = f" cookie={cookie}, duration=90.1s, table=0, n_packets=4, n_bytes=296, priority=500,sctp actions=drop\n"
+    return lambda cluster: cluster.edit_output(NODE, "dump-flows br-int", lambda text: text + flow)
 
 
 def _remove_port_name(cluster: ChangedCluster) -> None:
@@ -154,6 +168,8 @@ EXAMPLES = [
     ),
     Example(kernel.NoNatRules, NODE, partial(use_real_rules, flushed="OVN-POSTROUTING")),
     Example(kernel.NoProxyRules, NODE, partial(use_real_rules, flushed="KUBE-NODEPORTS")),
+    Example(foreign_flows.ForeignDrop, NODE, _add_drop_flow("0x0")),
+    Example(foreign_flows.DropWithoutRow, NODE, _add_drop_flow("0x1234")),
     Example(logs.KeepsLogging, NODE, partial(log_errors, minutes=(3, 2, 1))),
     Example(logs.LoggedEarlier, NODE, partial(log_errors, minutes=(50, 40, 30))),
     Example(conditions.NotReady, NODE, _condition("Ready", "Unknown"), *_TO_POD),

@@ -10,9 +10,9 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.guard.tables import ALL_FLOWS, COMPLETE
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.commands.drops import counters
-from ko_tui.backend.model.facts import drop_counters
 from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.commands.drops.query import DropsResult
+from ko_tui.backend.model.facts import drop_counters
 from ko_tui.backend.model.facts.kernel_counters import REASONS, parse_kernel_counters
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.render.drops import drops_lines, summary_line

@@ -6,6 +6,7 @@ from datetime import datetime
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.access.cluster.cache import Cached
@@ -37,6 +38,7 @@ from ko_tui.render.glyphs import use_glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
+from ko_tui.render.status.heights import BORDER
 from ko_tui.render.status.last_hour import LABEL, MARGIN
 from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.tiles import node_map
@@ -113,9 +115,9 @@ def test_the_state_of_the_banner(result: Overview, state: str) -> None:
 
 @pytest.mark.parametrize(
     ("dns", "age", "sign"),
-    [(None, "", "·"), (PodConnections(), "", "·"), (failing(0), "", "✔"), (failing(0), "3 min ago", "·")],
+    [(None, "", "·"), (PodConnections(), "", "·"), (failing(0), "", "▷"), (failing(0), "3 min ago", "·")],
 )
-def test_dns_has_a_tick_only_after_a_recent_trace(dns: PodConnections | None, age: str, sign: str) -> None:
+def test_dns_is_allowed_only_after_a_recent_trace(dns: PodConnections | None, age: str, sign: str) -> None:
     assert signs(model_of(overview(dns=dns), dns_age=age), "pods")[0] == sign
 
 
@@ -189,12 +191,31 @@ def test_a_service_that_has_just_lost_its_endpoints_is_a_warning() -> None:
     assert model_of(overview(15), overview(findings=[EMPTY])).headline().state == "ok"
 
 
-@pytest.mark.parametrize("height", range(3, 20))
-def test_details_take_only_the_rows_that_are_free(height: int) -> None:
-    blocks = model_of(overview(findings=[WARNING, WARNING])).problem_blocks(76, height)
-    lines = [plain(line) for block in blocks for line in block]
-    assert len(lines) <= height
+@pytest.mark.parametrize("height", [20, 28, 44])
+@pytest.mark.parametrize("words", [1, 40, 100, 140])
+def test_the_selected_problem_is_whole(height: int, words: int) -> None:
+    problem = replace(WARNING, next_step="step " * words)
+    model = model_of(overview(findings=[*[CRITICAL] * 30, problem]))
+    room = height - model.heights(76, height, 30).total - BORDER
+    lines = [plain(line) for line in model.problem_blocks(76, room, 30)[30]]
+    assert "".join(lines).count("step") == words
+    assert len(lines) <= room
     assert max(map(cell_len, lines)) <= 76
+
+
+def test_the_panels_stay_as_the_cursor_moves() -> None:
+    model = model_of(overview(findings=[CRITICAL, replace(WARNING, evidence="")]))
+    assert model.heights(76, 20, 0) == model.heights(76, 20, 1)
+
+
+def test_a_tile_of_one_row_shows_its_worst() -> None:
+    model = model_of(overview(unread={"ports": "timeout"}))
+    assert plain(model.tile("pods", 17, 1).lines[0]) == "? ports"
+
+
+def test_the_timeline_has_one_row_until_it_has_data() -> None:
+    assert model_of(overview()).heights(156, 44, 0).timeline == 1
+    assert model_of(*map(overview, range(600, 0, -60))).heights(156, 44, 0).timeline == 3
 
 
 @pytest.mark.parametrize("state", STATE_LABELS)
@@ -243,8 +264,3 @@ def test_the_time_of_an_election_stays_while_the_members_are_not_queried_again()
     assert first.health is not None
     later = overview(plane=first.health.plane, timeline=extend_timeline(None, first.health))
     assert model_of(later).tile("databases", 17, 3).lines == model_of(first).tile("databases", 17, 3).lines
-
-
-def test_the_worst_problem_shows_its_cause_in_a_full_list() -> None:
-    blocks = model_of(overview(findings=[WARNING] * 4)).problem_blocks(76, 3)
-    assert list(map(len, blocks)) == [2, 1, 1, 1]

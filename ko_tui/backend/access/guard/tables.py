@@ -108,7 +108,9 @@ DROPPING = (
 COMPLETE = frozenset(f"complete {number}" for number in range(4))
 ALL_FLOWS = "cookie=0/0"
 OWN_FLOWS = "cookie=0/-1"  # flows of ovn-controller that have no logical flow
-_SELECTOR = rf"({ALL_FLOWS}|{OWN_FLOWS}|table=\d{{1,3}}|(reg0|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}})"
+_SELECTOR = (
+    rf"({ALL_FLOWS}|{OWN_FLOWS}|table=[0-9]{{1,3}}|(reg0|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}})"
+)
 
 # The image has no nft. This requests two kinds of dumps on a socket of NETLINK_NETFILTER, and prints them in hex.
 # The first line is the reply to NFT_MSG_GETTABLE (1). Then, for IPv4, IPv6 and each table in the argument, a line has
