@@ -214,9 +214,11 @@ def _traced_cells(check: TargetCheck) -> dict[str, Cell]:
         partial(Cell, Outcome.ALLOWED, tr("by the logical flows. A trace also checks the nodes."))
     )
     undecided = cache(partial(Cell, Outcome.NOT_CHECKED))
+    outside = tr("It depends on the physical network or on a proxy outside OVN.")
     cells = {pod: allowed(packet) for pod, packet in check.packets.items()}
     for pod in check.unknown_pods:
-        cells[pod] = undecided(check.reasons.get(pod, ""), check.packets.get(pod))
+        why = (check.reasons[pod] or outside) if pod in check.reasons else ""
+        cells[pod] = undecided(why, check.packets.get(pod))
     for failure in check.failures:
         outcome = Outcome.of(False, is_by_policy=failure.is_intended)
         policies = (failure.cause,) if failure.cause and failure.is_intended else ()
