@@ -219,7 +219,11 @@ class CommandLineParser(QueryParser):
             return words
         from ko_tui.backend.model.names.syntax import is_unquoted_error  # --help does without it
 
-        start = (find_command(words) or 0) + _DESTINATION_AT[self.name]
+        start = find_command(words) or 0
+        if words[start] not in ("dial", "Get", "Post") and not words[start].endswith(
+            ":"
+        ):  # else there is no source
+            start += _DESTINATION_AT[self.name]
         message = list(takewhile(lambda word: word.partition("=")[0] not in self.flags, words[start:]))
         if is_unquoted_error(message):
             words[start : start + len(message)] = [" ".join(message)]

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from ko_tui.backend.model.finding import Finding, Severity, is_consequence
-from ko_tui.i18n import N_, join, tr
+from ko_tui.i18n import N_, for_shell, join, tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Tone, padded, section
@@ -81,7 +83,10 @@ def finding_page(finding: Finding) -> list[Line]:
 def finding_text(finding: Finding) -> str:
     """Return the finding as plain text to copy. It is not wrapped, so that its commands can be pasted."""
     heading = f"{_severity_label(finding)} {one_line(finding.title)}"
-    parts = [tr("{label}: {text}", label=label, text=text) for label, text in finding_parts(finding)]
+    finding = replace(finding, next_step=for_shell(finding.next_step))
+    parts = [
+        for_shell(tr("{label}: {text}", label=label, text=text)) for label, text in finding_parts(finding)
+    ]
     return "\n".join([heading, *parts]) + "\n"
 
 

@@ -97,8 +97,15 @@ def unchecked_lines(columns: Sequence[GridColumn]) -> Iterator[Line]:
         yield [
             state_word(group[0].state),
             (visible(f"  {names} {glyphs().arrow} {named(titles, _MAX_NAMED_SERVICES)}: "), "name"),
-            (visible(group[0].why), ""),
+            (visible(_first_reason(group)), ""),
         ]
+
+
+def _first_reason(group: Sequence[Reach]) -> str:
+    first = group[0]
+    if all(reach.why == first.why for reach in group):
+        return first.why
+    return tr("For example, {name}: {text}", name=first.source.display_key, text=first.why)
 
 
 def _judged_line(cell: GridCell | None) -> Line:

@@ -16,7 +16,7 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.replay import replay_trace
-from ko_tui.i18n import tr
+from ko_tui.i18n import for_shell, tr
 from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.ovn.verdict import Verdict
@@ -152,7 +152,7 @@ class VerdictScreen(BaseScreen):
 
     def exact_commands(self) -> list[str]:
         notes = [f"# {visible(note)}" for note in self.result.whole.notes]
-        notes += [f"# > {visible(step)}" for step in self.result.whole.next_steps]
+        notes += [f"# > {visible(for_shell(step))}" for step in self.result.whole.next_steps]
         return [*shell_commands(self.result), *notes]
 
     def raw_text(self) -> tuple[str, str]:

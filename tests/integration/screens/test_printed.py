@@ -23,7 +23,9 @@ async def test_their_lines_are_shown(running: Running) -> None:
         await driven.sees(":compare works on this view: trace result")
 
 
-README_LINES = re.findall(r"(?m)^(?:\$ )?ko-tui +[^ #].*", (ROOT / "README.md").read_text())
+README_LINES = re.findall(
+    r"(?m)^(?:\$ )?ko-tui +[^ #].*", "".join((ROOT / "README.md").read_text().split("```")[1::2])
+)
 ERROR = "dial tcp 10.16.0.20:80: i/o timeout"
 
 

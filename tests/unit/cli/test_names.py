@@ -79,7 +79,7 @@ def test_a_deployment_is_found_by_the_owners_of_its_pods(demo: Cluster) -> None:
         ("ovn-central", "deploy/kube-system/ovn-central"),
         ("svc/kube-dns", "svc/kube-system/kube-dns"),
         ("svc/wbe", "svc/default/web"),
-        ("node/worker2", "node/kube-ovn-worker2"),
+        ("node/orker2", "node/kube-ovn-worker2"),
         ("pod/web", "default/web-0, default/web-1"),
     ],
 )

@@ -112,6 +112,6 @@ def test_a_tool_that_writes_needs_the_whole_name() -> None:
 
 def test_the_table_of_reach_names_an_unchecked_source_once(capsys: pytest.CaptureFixture[str]) -> None:
     main([ON_MODEL, "reach", "-n", "default"])
-    lines = [line for line in capsys.readouterr().out.splitlines() if "Not checked" in line]
-    assert lines
-    assert all(line.startswith("Not checked  default/") for line in lines)
+    table, _, below = capsys.readouterr().out.partition("\n\n")
+    assert "1 Not checked" not in table
+    assert below.count("default/underlay") == 1

@@ -36,8 +36,8 @@ def test_a_narrow_terminal_gets_the_other_columns_below(columns: list[GridColumn
     wide = [plain(line) for line in grid_lines(columns, "namespace", 80)]
     assert wide[0].split() == ["SERVICE", "default", "vpc2"] and len(wide) == 3
     assert wide[2].startswith("sticky:80") and wide[2].split()[-1] == "n/a"
-    narrow = [plain(line) for line in grid_lines(columns, "namespace", 48)]
-    assert len(narrow) == 7 and max(map(len, narrow)) <= 48
+    narrow = [plain(line) for line in grid_lines(columns, "namespace", 34)]
+    assert len(narrow) == 7 and max(map(len, narrow)) <= 34
 
 
 def test_a_cell_tells_what_is_not_certain(columns: list[GridColumn]) -> None:

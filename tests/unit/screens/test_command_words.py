@@ -119,3 +119,8 @@ def test_the_expression_of_pods_matches_a_row() -> None:
 
 def test_problems_is_no_text_filter() -> None:
     assert parse_pod_filter("-n prod --problems web").text == "web"
+
+
+def test_a_field_of_the_packet_as_an_option_is_corrected() -> None:
+    with pytest.raises(UsageError, match="ttl="):
+        parse("trace client server --ttl 1")

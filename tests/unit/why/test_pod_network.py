@@ -67,7 +67,7 @@ def test_every_nic_of_a_pod_is_checked() -> None:
 
 
 def test_a_pod_of_another_namespace_is_suggested(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "why", "tenant-b"]) == 2
+    assert main([ON_MODEL, "why", "tenant-b", "-n", "default"]) == 2
     assert "Did you mean vpc2/tenant-b?" in capsys.readouterr().err
 
 

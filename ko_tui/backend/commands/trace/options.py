@@ -10,6 +10,7 @@ from ko_tui.backend.commands.query import ClusterOption, Live, Need, Probe, Quer
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.paths.trace.request import (
     GRAMMAR,
+    SETTINGS,
     TraceRequest,
     check_request,
     parse_words,
@@ -88,7 +89,11 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     cluster_options: ClassVar[tuple[ClusterOption, ...]] = ("--namespace", "--at")
     external_tool: ClassVar[str] = "ovn-trace"
     removed_options: ClassVar = {
-        "--continue-in": N_("Trace in each cluster. The first trace prints the command for the second.")
+        **{
+            f"--{setting.option}": tr("Write it as {name}=VALUE.", name=setting.option)
+            for setting in SETTINGS
+        },
+        "--continue-in": N_("Trace in each cluster. The first trace prints the command for the second."),
     }
 
     @property
@@ -103,7 +108,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
 
     @property
     def prints_json(self) -> bool:
-        return self.streams or self.json
+        return self.streams or (self.json and not self.raw)
 
     @property
     def streams(self) -> bool:

@@ -73,8 +73,8 @@ class DeadRoute(Problem, frozen=True):
 
 class DeadTransitRoute(DeadRoute, frozen=True):
     advice = N_(
-        "Check that ovn-ic is running, and that the interconnection still exists. To list its routes: kubectl "
-        "ko nbctl lr-route-list {name}"
+        "Check that ovn-ic is running, and that the interconnection still exists. To list its routes: ko-tui "
+        "nbctl lr-route-list {name}"
     )
 
 
