@@ -54,7 +54,7 @@ async def test_drops_and_changes_open_from_the_first_screen(running: Running) ->
 
 async def test_the_selected_problem_is_in_sight(running: Running) -> None:
     async with running(
-        (60, 14), timing=ALL_POD_STATES, open_session=open_demo, settings=Settings()
+        (60, 15), timing=ALL_POD_STATES, open_session=open_demo, settings=Settings()
     ) as driven:
         problems = driven.app.screen.board.problems
         await driven.until(lambda: len(problems.items) > 2)
