@@ -68,7 +68,8 @@ def query_words(query: Query[Result], without: str = "") -> list[str]:
         value = getattr(query, field.name)
         if field.name == without:
             continue
-        for item in value if field.repeated else [value]:
+        items = value if field.repeated else [value]
+        for item in items:
             words += field.flags[:1] if field.value_type is bool else [*field.flags[:1], str(item)]
     return [*words, "-o", query.output_format] if query.output_format else words
 

@@ -6,7 +6,7 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import for_shell, join, tr
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.trace.commands import shell_commands
@@ -57,7 +57,9 @@ def summary_lines(result: TraceResult) -> list[str]:
     verdict = result.headline
     causes = filter(None, (explained.cause or explained.why, explained.decided))
     notes = (f"! {note}" for note in explained.notes)
-    steps = (f"> {step}" for step in explained.next_steps if not (explained.why and "--why-not" in step))
+    steps = (
+        f"> {for_shell(step)}" for step in explained.next_steps if not (explained.why and "--why-not" in step)
+    )
     return [visible(line) for line in (result.plan.request.line(), verdict, *causes, *notes, *steps)]
 
 
