@@ -41,7 +41,7 @@ async def test_a_saved_cluster_runs_only_checks(running: Running) -> None:
         await driven.command("reload")
         await driven.sees("on a live cluster")
         await driven.command("env-check")
-        await driven.sees("1 skipped")
+        await driven.sees("1 not checked")
 
 
 @pytest.mark.slow

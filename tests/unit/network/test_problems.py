@@ -17,6 +17,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.gateways.nat import NatGatewayPod
+from ko_tui.backend.network.nodes.daemons import NoFlows
 from ko_tui.backend.network.nodes.devices import NoBridgeMapping
 from ko_tui.backend.network.objects.events import WarnedObject
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
@@ -119,6 +120,12 @@ def test_gateway_node_concerns_only_what_it_translates(cluster: ChangedCluster) 
     entries = (entry for top in NetworkMap().run(cluster.session).entries for entry in top.walk())
     assert [entry.kind for entry in entries if NoBridgeMapping.key in keys(entry.problems)] == ["gateway"]
     assert Why("default/server").run(cluster.session).ok
+
+
+def test_a_port_on_a_node_without_flows_has_no_tick(cluster: ChangedCluster) -> None:
+    make(cluster, NoFlows)
+    (row,) = Pods("~^default/web-1$").run(cluster.session).pods
+    assert (row.outcomes["port"], row.outcomes["gateway"]) == ("not_checked", "fails")
 
 
 def test_pod_depends_on_the_port_of_its_node(cluster: ChangedCluster) -> None:

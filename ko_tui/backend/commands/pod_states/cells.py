@@ -23,6 +23,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -132,14 +133,20 @@ class _CellMaker:
         if is_starting or state.key in _WITHOUT_PORT or not has_own_port(end):
             return {}
         paths = [self._path(end, target) for target in TARGET_NAMES]
-        return dict(zip(CELL_TITLES, (self._port(end), *paths, self._policy(end, paths)), strict=True))
+        return dict(
+            zip(CELL_TITLES, (self._port(end, paths[0]), *paths, self._policy(end, paths)), strict=True)
+        )
 
-    def _port(self, end: Endpoint) -> Cell:
+    def _port(self, end: Endpoint, gateway: Cell) -> Cell:
+        """Return the cell of a port. On a faulty node its rows may be stale, unless it reaches its gateway."""
         checks = self._checks
         if problem := next(filter(_is_of_port, checks.problems.own(end)), None):
             return self._failed(problem)
         if checks.is_preliminary:
             return PENDING
+        of_node = next(filter(_is_of_node, checks.problems.inherited(end)), None)
+        if of_node and gateway.outcome is not Outcome.ALLOWED:
+            return replace(self._failed(of_node), outcome=Outcome.NOT_CHECKED)
         coverage = checks.failure or checks.unread_nodes.get(end.node) or port_coverage(end, checks)
         if coverage.severity is Severity.UNKNOWN:
             return _not_checked(coverage)
@@ -189,6 +196,10 @@ class _CellMaker:
         if policies := self._traces.selecting.get(end.lsp):
             return Cell(text=tr("Selected by {names}.", names=", ".join(item.path for item in policies)))
         return Cell(text=tr("No policy selects it."))
+
+
+def _is_of_node(problem: Problem) -> bool:
+    return isinstance(problem.subject, NodeSubject) and bool(problem.brief)
 
 
 def _is_of_port(problem: Problem) -> bool:

@@ -110,7 +110,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
         check_filter("--from", self.sources)
         parse_label_selector(self.selector)
         if self.words and (self.to or self.by or self.csv):
-            flag = "--to" if self.to else "--by" if self.by else "--csv"
+            flag = next(f"--{name}" for name in ("to", "by", "csv") if getattr(self, name))
             raise UsageError(
                 tr("{option} is for the table of all Services. Omit the destination.", option=flag)
             )
