@@ -21,6 +21,8 @@ def cell_piece(row: PodCells, name: str) -> Piece:
     sign, tone = outcome_sign(cell.outcome) if cell.outcome else (glyphs().dot, "dim")
     if cell.is_pending:
         return glyphs().ellipsis, "dim"
+    if cell.outcome is Outcome.NOT_CHECKED and row.state.severity != "unknown":
+        tone = "dim"  # no read has failed
     if name != "policy" or not cell.policies:
         return sign, tone
     more = f" +{len(cell.policies) - 1}" if cell.policies[1:] else ""

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
+from ko_tui.backend.commands.pod_states.cells import PodCells
 from ko_tui.backend.commands.pods import query as pods
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.i18n import LANGUAGES, english, set_language, tr
@@ -35,11 +36,12 @@ def test_the_parts_of_a_change() -> None:
 
 
 def test_pods_with_problems(monkeypatch: pytest.MonkeyPatch) -> None:
-    def port_states(*_: object, **__: object) -> dict[str, Finding]:
+    def port_states(*_: object, **__: object) -> dict[str, PodCells]:
         titles = zip(("default/client", "default/server"), directions(), strict=True)
-        return {pod: Finding(Severity.CRITICAL, "broken", title) for pod, title in titles}
+        return {pod: PodCells(Finding(Severity.CRITICAL, "broken", title)) for pod, title in titles}
 
-    monkeypatch.setattr(pods.PodSurvey, "read_all", port_states)
+    monkeypatch.setattr(pods.PodSurvey, "read_all", lambda *_: None)
+    monkeypatch.setattr(pods.PodSurvey, "cells", port_states)
     cluster = changed_model()
     names = in_each_language(lambda: [row.name for row in pods.Pods(problems=True).run(cluster).pods])
     assert names == [["server", "client"]] * len(LANGUAGES)
