@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.commands.pod_states.cells import PodCells
 
+REGROUP_SECONDS = 3.0  # until the groups of a long list follow its changes
 _KIND_ORDER = {"node": 1, "service": 2}  # pods come first
 _SHORT_TITLES = {"GATEWAY": N_("GW")}
 
@@ -46,6 +47,7 @@ class PodTable(LiveTable["Endpoint"]):
         self.cell = ""  # the key of the selected cell; "" for the whole row
         self._choices: dict[GroupKey, bool] = {}
         self._writer = RowWriter(self._cells, {})
+        self._is_regroup_due = False
         self._layout_key: object = None
 
     @property
@@ -108,13 +110,17 @@ class PodTable(LiveTable["Endpoint"]):
         super().lines_changed(cursor=self._regroup() if self.by else cursor)
 
     def _keep_cursor_on(self, cursor_index: int) -> None:
-        if self.by:
-            self.lines_changed()
-        else:
+        if not self.by:
             super()._keep_cursor_on(cursor_index)
+        elif self.count <= SAMPLE_ROWS:
+            self.lines_changed()
+        elif not self._is_regroup_due:
+            self._is_regroup_due = True
+            self.set_timer(REGROUP_SECONDS, self.lines_changed)
 
     def _regroup(self) -> int:
         """Make the entries again. Return the line of the selected one, or of the nearest above it that is left."""
+        self._is_regroup_due = False
         above = self.entries[: self.cursor + 1]
         groups = make_groups(self.by, self.shown(), self.states, self.subnets, with_empty=not self.narrowed)
         self.entries = Outline(self._choices, self.page, self.current).entries(groups)

@@ -26,7 +26,7 @@ async def test_a_long_message_is_read_whole_and_gives_its_room_back(running: Run
         driven.app.screen.notices.show(words, "bad")
         await driven.until(lambda: "directory-4" in driven.text(), "the end of the message")
         assert words.replace(" ", "") in driven.text().replace("\n", "").replace(" ", "")
-        assert driven.text().splitlines()[-1].lstrip().startswith("enter details")
+        assert driven.text().splitlines()[-1].lstrip().startswith("enter open")
         driven.app.screen.notices.show("short")
         await driven.until(lambda: driven.app.screen.table.size.height == height, "room for the list")
         driven.app.screen.notices.show("word " * 200)
