@@ -74,8 +74,8 @@ def _complete(
 def _screen_commands(commands: Sequence[Command], typed: str) -> list[Suggestion]:
     suggestions = []
     for command in sorted(commands, key=lambda command: command.colon[0]):
-        if any(name.startswith(typed) for name in command.colon):
-            text = f"{command.colon[0]} " if command.usage else command.colon[0]
+        if name := next((name for name in command.colon if name.startswith(typed)), ""):
+            text = f"{name} " if command.usage else name
             summary = _LEAD_IN.sub("", tr(command.summary))
             suggestions.append((text, f"{summary}  {command.usage}".strip()))
     return suggestions
