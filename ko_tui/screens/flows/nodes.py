@@ -38,7 +38,7 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
             Shortcut.LOGICAL_FLOWS,
             N_("Show switches, routers and their flows"),
             N_("flow"),
-            action="go('pipeline')",
+            action="go('flows')",
         ),
         logs_command("nodes"),
         object_command("nodes"),

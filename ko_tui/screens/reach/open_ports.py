@@ -47,6 +47,7 @@ class OpenPortsScreen(TableScreen[Opening]):
     mode = "pods"
     enter_hint = N_("trace")
     counts_rows = False
+    transient = True
     topic = "reach"
     activity = N_("evaluating the flows")
     commands: ClassVar[tuple[Command, ...]] = (filter_command("reach"),)

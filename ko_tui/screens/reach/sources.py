@@ -36,6 +36,7 @@ class ReachScreen(TableScreen[list[Reach]]):
     mode = "pods"
     enter_hint = N_("open")
     counts_rows = False
+    transient = True
     topic = "reach"
     activity = N_("tracing from all sources")
     commands: ClassVar[tuple[Command, ...]] = (object_command("reach"), filter_command("reach"))

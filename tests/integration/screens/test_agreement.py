@@ -10,6 +10,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import NETWORK_POLICIES, ForbiddenError, Resource, UnknownNameError
 from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
 from ko_tui.config import Settings
+from ko_tui.i18n import tr
 from tests.integration.screens.conftest import Driven, Running, open_demo
 from tests.support.saved import DOUBT, open_model, put_in_doubt, uncached
 
@@ -89,4 +90,4 @@ async def test_the_trace_screen_has_the_dns_lookup(running: Running) -> None:
         driven.app.screen.field("destination").value = "http://10-16-0-11.default.pod.cluster.local"
         await driven.sees("cannot reach DNS")
         screen = await driven.traced("node/kube-ovn-worker http://10-16-0-11.default.pod.cluster.local")
-        await driven.until(lambda: DNS_NOT_CHECKED in screen.caveats)
+        await driven.until(lambda: tr(DNS_NOT_CHECKED) in screen.caveats)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec.structs import replace
 
@@ -18,8 +18,9 @@ from ko_tui.i18n import for_shell, tr
 from ko_tui.queries import QUERIES
 from ko_tui.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.render.folding import FRAME
+from ko_tui.screens.frame.demo_guide import GuidedScreen
 from ko_tui.screens.frame.prompt.advice import needs_shell
-from ko_tui.screens.frame.prompt.command_routes import find_route
+from ko_tui.screens.frame.prompt.command_routes import find_route, query_name
 from ko_tui.screens.frame.prompt.inline_query import help_lines
 from ko_tui.screens.frame.prompt.session_options import check_session_options, session_options_in
 from ko_tui.screens.frame.prompt.words import split_filter, split_words
@@ -28,7 +29,11 @@ from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command
 
 if TYPE_CHECKING:
-    from ko_tui.screens.frame.base import BaseScreen
+    from textual.app import App
+
+    from ko_tui.screens.frame.app_commands import AppCommands
+    from ko_tui.screens.frame.inspector import Inspector
+    from ko_tui.screens.frame.navigator import Navigator
     from ko_tui.screens.frame.prompt.command_prompt import TypedCommand
 
 _OPTION = regex(r"--?[A-Za-z][\w-]*(?:=.*)?")
@@ -36,7 +41,24 @@ _HELP = {"-h", "--help"}
 _LISTS = ("pods", "drops", "changes")  # their screens also take /FILTER
 
 
-def run_typed(screen: BaseScreen, typed: TypedCommand) -> None:
+class CommandHost(GuidedScreen, Protocol):
+    """What a command needs of the screen where it was typed."""
+
+    mode: str
+    navigator: Navigator
+    inspector: Inspector
+    app_commands: AppCommands
+
+    @property
+    def app(self) -> App[Any]: ...
+    @property
+    def run_task(self) -> Callable[..., object]: ...
+    @property
+    def show_text(self) -> Callable[..., None]: ...
+    def run_line(self, line: str) -> None: ...
+
+
+def run_typed(screen: CommandHost, typed: TypedCommand) -> None:
     """Run a line that was typed on a screen. Raises UsageError for words that its command does not take."""
     name = query_name(typed.name, typed.command)
     if not name and error_target(typed.line):  # not kept in the history: a URL can contain a password
@@ -57,12 +79,7 @@ def run_typed(screen: BaseScreen, typed: TypedCommand) -> None:
         _run_screen_command(screen, typed, typed.command)
 
 
-def query_name(name: str, command: Command | None) -> str:
-    """Return the command of the shell for a name after ``:``, such as ``pods`` for ``po``; "" if there is none."""
-    return next((each for each in (name, *(command.colon if command else ())) if each in QUERIES), "")
-
-
-def _run_other(screen: BaseScreen, typed: TypedCommand) -> None:
+def _run_other(screen: CommandHost, typed: TypedCommand) -> None:
     """Handle a line without a command that works here."""
     if typed.name == "help" and typed.args in QUERIES:
         screen.run_line(f"--help {typed.args}")
@@ -76,7 +93,7 @@ def _run_other(screen: BaseScreen, typed: TypedCommand) -> None:
         screen.notices.show(tr("Unknown command: {name}. Press ? for help.", name=typed.name), "bad")
 
 
-def _run_screen_command(screen: BaseScreen, typed: TypedCommand, command: Command) -> None:
+def _run_screen_command(screen: CommandHost, typed: TypedCommand, command: Command) -> None:
     takes_options = command.id == "go.console" or not command.id.startswith(("go.", "app."))
     _refuse_options(typed, [] if takes_options else split_words(split_filter(typed.args)[0]))
     handler = getattr(typed.node, f"take_{command.does}", None)
@@ -100,14 +117,14 @@ def _refuse_options(typed: TypedCommand, words: Sequence[str]) -> None:
         )
 
 
-def _visit(screen: BaseScreen, typed: TypedCommand, mode: str, args: str) -> None:
+def _visit(screen: CommandHost, typed: TypedCommand, mode: str, args: str) -> None:
     """Open a mode. A slash alone shows all rows, which its key does not."""
     if typed.name in KINDS_BY_NAME:
         args = f"-k {KINDS_BY_NAME[typed.name]} {args}".strip()
     screen.navigator.begin_visit(mode, args or ("/" if mode in ("pods", "changes") else ""))
 
 
-def _run_query(screen: BaseScreen, typed: TypedCommand, name: str) -> None:
+def _run_query(screen: CommandHost, typed: TypedCommand, name: str) -> None:
     words, filter_text = _words_and_filter(typed, name)
     if _HELP & {*typed.before, *(() if name in TOOLS else words)}:
         screen.show_text(typed.line, lines=help_lines(name, screen.app.size.width - FRAME))
@@ -151,7 +168,7 @@ def _writes(command: ParsedCommand) -> bool:
     return needs_shell(f"{command.name} {getattr(command.query, 'action', '')}")
 
 
-def _open(screen: BaseScreen, typed: TypedCommand, command: ParsedCommand, filter_text: str) -> None:
+def _open(screen: CommandHost, typed: TypedCommand, command: ParsedCommand, filter_text: str) -> None:
     """Open the screen of a command if that honours all of it, and otherwise its output."""
     query: Any = command.query
     if command.name in TOOLS:
@@ -170,7 +187,7 @@ def _open(screen: BaseScreen, typed: TypedCommand, command: ParsedCommand, filte
         screen.app.push_screen(make_screen("output", screen.mode, command))
 
 
-def _explain(screen: BaseScreen, command: ParsedCommand, query: Any) -> None:
+def _explain(screen: CommandHost, command: ParsedCommand, query: Any) -> None:
     is_term_or_file = not query.is_archive and (" " not in query.file or os.path.lexists(query.file))
     if is_term_or_file and command.sets_only("file"):
         screen.inspector.take_explain(query.file)
@@ -185,7 +202,7 @@ def _has_reach_screen(command: ParsedCommand, query: Any) -> bool:
     )
 
 
-def _open_reach(screen: BaseScreen, query: Any) -> None:
+def _open_reach(screen: CommandHost, query: Any) -> None:
     if not query.words:
         screen.app.push_screen(make_screen("open ports", None, given=query))
         return
@@ -196,7 +213,7 @@ def _open_reach(screen: BaseScreen, query: Any) -> None:
     )
 
 
-def _show_shell_line(screen: BaseScreen, typed: TypedCommand) -> None:
+def _show_shell_line(screen: CommandHost, typed: TypedCommand) -> None:
     """Show a line for a shell with the options of the open cluster, which may not be the current context."""
     cluster = screen.ko.session_holder.present or screen.session
     if cluster is not None and cluster.live:
@@ -214,8 +231,8 @@ def _show_shell_line(screen: BaseScreen, typed: TypedCommand) -> None:
 class _NoticeFrontend(Frontend):
     """Shows the notes of the parser, also on the screen that the command opens."""
 
-    def __init__(self, screen: BaseScreen) -> None:
+    def __init__(self, screen: CommandHost) -> None:
         self._screen = screen
 
     def note(self, text: str) -> None:
-        self._screen.notify(text, severity="warning", markup=False)
+        self._screen.app.notify(text, severity="warning", markup=False)

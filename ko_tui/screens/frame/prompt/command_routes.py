@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Any
 from ko_tui.backend.commands.query_fields import query_words
 from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS, WORKLOADS, parse_resource
 from ko_tui.ovn.packet import is_address, split_port
+from ko_tui.queries import QUERIES
+from ko_tui.widgets.commands import Command
 
 if TYPE_CHECKING:
     from ko_tui.query_parser import ParsedCommand
@@ -100,3 +102,8 @@ _ROUTES: Mapping[str, Callable[[ParsedCommand, Any], Route]] = {
     "tcpdump": _tcpdump,
     "trace": _trace,
 }
+
+
+def query_name(name: str, command: Command | None) -> str:
+    """Return the command of the shell for a name after ``:``, such as ``pods`` for ``po``; "" if there is none."""
+    return next((each for each in (name, *(command.colon if command else ())) if each in QUERIES), "")

@@ -20,7 +20,7 @@ from ko_tui.queries import QUERIES
 from ko_tui.query_parser import CommandLineParser
 from ko_tui.screens.console.completion import Suggestion, complete_tool_call
 from ko_tui.screens.frame.prompt.advice import needs_shell
-from ko_tui.screens.frame.prompt.command_line import query_name
+from ko_tui.screens.frame.prompt.command_routes import query_name
 from ko_tui.screens.frame.prompt.completion_names import request_names
 from ko_tui.screens.frame.prompt.file_names import complete_path
 from ko_tui.screens.registry import commands_here
