@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -73,7 +74,9 @@ def test_of_traces_in_the_model(session: Cluster, line: str, cause: str) -> None
 
 def test_the_next_step_after_a_route_is_the_route(session: Cluster) -> None:
     explained = trace_request(session, parse_line("default/web-0 svc/kube-system/kube-dns udp 53")).explained
-    assert explained.next_steps[0].startswith("Show it: ko-tui nbctl list Logical_Router_Static_Route ")
+    assert re.match(
+        r"Show it: ko-tui --snapshot \S+ nbctl list Logical_Router_Static_Route ", explained.next_steps[0]
+    )
 
 
 def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Cluster) -> None:
