@@ -20,7 +20,7 @@ from ko_tui.queries import QUERIES
 from ko_tui.query_parser import CommandLineParser
 from ko_tui.screens.console.completion import Suggestion, complete_tool_call
 from ko_tui.screens.frame.prompt.advice import needs_shell
-from ko_tui.screens.frame.prompt.command_line import query_name
+from ko_tui.screens.frame.prompt.command_routes import query_name
 from ko_tui.screens.frame.prompt.completion_names import request_names
 from ko_tui.screens.frame.prompt.file_names import complete_path
 from ko_tui.screens.registry import commands_here
@@ -74,8 +74,8 @@ def _complete(
 def _screen_commands(commands: Sequence[Command], typed: str) -> list[Suggestion]:
     suggestions = []
     for command in sorted(commands, key=lambda command: command.colon[0]):
-        if any(name.startswith(typed) for name in command.colon):
-            text = f"{command.colon[0]} " if command.usage else command.colon[0]
+        if name := next((name for name in command.colon if name.startswith(typed)), ""):
+            text = f"{name} " if command.usage else name
             summary = _LEAD_IN.sub("", tr(command.summary))
             suggestions.append((text, f"{summary}  {command.usage}".strip()))
     return suggestions
