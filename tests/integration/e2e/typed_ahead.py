@@ -27,7 +27,7 @@ JOURNEYS = (
         ("j", "lr_in_ip_routing"),
     ),
     (("R", "ingress(dp="), ("\x1b", "Allowed"), ("\x1b", "/web-1")),
-    (("\x1b", "49 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", "enter details")),
+    (("\x1b", "49 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", " cell ")),
     (
         ("?", "help"),
         ("\x1b", "49 items"),

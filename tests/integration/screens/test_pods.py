@@ -211,7 +211,7 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
         await driven.go(BY_MODE["status"])
         await driven.sees("d tables", "1 problem")
         await driven.press("enter")
-        await driven.sees("Status › why vpc2/tenant-b")
+        await driven.sees("Status › why", "why vpc2/tenant-b")
 
 
 async def test_the_answer_of_a_key_goes_with_the_next_move(running: Running) -> None:

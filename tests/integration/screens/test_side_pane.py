@@ -23,8 +23,8 @@ async def test_vim_keys_scroll_the_details(running: Running) -> None:
         await driven.sees("scroll", "back to the list")
         await driven.until(lambda: pane.max_scroll_y > 5, "more than fits")
         await driven.settled()  # what still came would move the end
-        # The first two steps select the subnet and the VPC.
-        for key, where in (("j", 0), ("j", 0), ("j", 1), ("j", 2), ("k", 1), ("g", 0)):
+        # In each direction, two steps select another name.
+        for key, where in (("j", 0), ("j", 0), ("j", 1), ("j", 2), ("k", 2), ("k", 2), ("k", 1), ("g", 0)):
             await driven.press(key)
             await driven.until(lambda at=where: round(pane.scroll_y) == at, f"{key} to {where}")
         await driven.press("space")
