@@ -38,6 +38,11 @@ def default_columns(states: Mapping[str, PodCells]) -> list[Column[Endpoint]]:
     def state(row: Endpoint) -> Finding | None:
         return states[key].state if (key := row.key) in states else None
 
+    def problem(row: Endpoint) -> str:
+        """Return what the filter searches. A note such as "not checked: API server" would match too often."""
+        cells = states.get(row.key)
+        return state_piece(cells.state)[0] if cells and cells.has_problem else ""
+
     return [
         Column(N_("KIND"), lambda row: SHORT_KINDS.get(row.kind, row.kind), "dim", 4, 4, rank=9),
         Column(N_("NAMESPACE"), lambda row: row.namespace, "dim", 11, 24),
@@ -60,7 +65,7 @@ def default_columns(states: Mapping[str, PodCells]) -> list[Column[Endpoint]]:
         Column(N_("PORTS"), lambda row: ", ".join(row.ports), "dim", 8, 24, rank=5),
         Column(
             N_("NETWORK"),
-            lambda row: state_piece(state(row))[0],
+            problem,
             lambda row: state_piece(state(row))[1],
             40,
             40,

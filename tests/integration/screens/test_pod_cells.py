@@ -27,6 +27,8 @@ async def test_columns_stay_and_enter_opens_a_cell(running: Running) -> None:
         await opens(driven, "TraceScreen")
         await driven.press("escape")
         await opens(driven, "PodsScreen")
+        screen.filter_changed("api")
+        assert "default/underlay" not in [row.key for row in table.shown()]
         table.select("prod/api-6b9f7")
         await driven.press("right", "right", "enter")
         await opens(driven, "PoliciesScreen")
