@@ -80,7 +80,7 @@ def test_the_advice_repairs_a_port(lab: ControllerLab, key: str, fault: str, adv
     finding = only_finding(lab)
     assert (finding.key, finding.object) == (key, "default/client")
     assert fault.split()[0] in finding.facts["command"]
-    assert finding.facts[advice].removeprefix("kubectl ") in finding.next_step
+    assert finding.facts[advice].partition(" ")[2] in finding.next_step
     follow(lab, finding.facts[advice])
     until(lambda: is_repaired(lab), "the controller to repair the port", 40, 1)
     lab.settle()
