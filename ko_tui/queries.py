@@ -412,7 +412,11 @@ QUERIES: dict[str, CommandEntry] = {
         N_("save the state of a cluster to a file"),
         query="ko_tui.backend.commands.snapshot.query:SnapshotQuery",
         renderer="ko_tui.render.snapshot:render_snapshot",
-        examples={"save incident.kosnap --redact": "", "show incident.kosnap": ""},
+        examples={
+            "save incident.kosnap --redact": "",
+            "save incident.kosnap --connection 'client svc/web tcp 80' --probe": "",
+            "show incident.kosnap": "",
+        },
     ),
     "cleanup": CommandEntry(
         Group.ADMINISTRATION,

@@ -30,7 +30,9 @@ def render_snapshot(result: SnapshotResult, query: SnapshotQuery, page: Page) ->
                 yield text_block(_redaction_texts(replacements_file))
             yield from (Note(text, bare=True) for text in _failure_texts(manifest))
         case SnapshotContents(label, manifest):
-            yield text_block([*_manifest_texts(label, manifest), *_failure_texts(manifest)])
+            yield text_block(
+                [*_manifest_texts(label, manifest), *_connection_texts(manifest), *_failure_texts(manifest)]
+            )
         case DatabaseContents(label, name, version, rows):
             tables = (f"  {table:<24} {count:>9}" for table, count in rows.items())
             yield text_block([f"{label}: {name} {version}", *tables])
@@ -62,6 +64,21 @@ def _manifest_texts(label: str, manifest: SnapshotManifest) -> Iterator[str]:
     for name, parts in sizes.items():
         count = plural(len(parts), "{count:,} part", "{count:,} parts")
         yield f"  {name:<12} {sum(parts) / 1e6:>8.2f} MB  {count}"
+
+
+def _connection_texts(manifest: SnapshotManifest) -> Iterator[str]:
+    """Yield the recorded connections, as ``trace`` takes them."""
+    if manifest.connections:
+        yield tr("  recorded connections:")
+    for connection in manifest.connections:
+        key = connection.key
+        words = (
+            f"    {key.client} {key.target} {key.protocol}",
+            f"src-port={key.source_port}" if key.source_port else "",
+            key.backend and f"--backend {key.backend}",
+            "--probe" if connection.packets.probe or connection.packets.capture else "",
+        )
+        yield " ".join(filter(None, words))
 
 
 def _failure_texts(manifest: SnapshotManifest) -> Iterator[str]:

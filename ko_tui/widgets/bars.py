@@ -255,7 +255,10 @@ class KeyBar(Bar):
             position = order.index(binding.action) if binding.action in order else len(order)
             return binding.id in general, position
 
-        active = self.screen.active_bindings.values()
+        unavailable = getattr(self.screen, "unavailable_actions", tuple)()  # their keys only explain why
+        active = (
+            entry for entry in self.screen.active_bindings.values() if entry.binding.action not in unavailable
+        )
         by_action: dict[str, Binding] = {}
         for binding in sorted(
             (entry.binding for entry in active if entry.binding.show and entry.enabled), key=rank

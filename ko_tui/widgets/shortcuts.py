@@ -68,6 +68,7 @@ class Shortcut(Enum):
     HISTORY = "J", N_("Show its history")
     PROBE = "p", N_("Try the connection")
     FOLLOW = "f", N_("Count real packets")
+    RECORD = "C", N_("Save it in a snapshot")
     CAPTURE = "c", N_("Capture its packets")
     LOGS = "L", N_("Follow its logs")
     OBJECT = "o", N_("Show its object as YAML")

@@ -13,7 +13,7 @@ import pytest
 from ko_tui.cli.entry import main
 from ko_tui.ovn import DEMO
 
-MAX_BYTES = 450_000
+MAX_BYTES = 1_250_000  # half of it is ofproto/trace for the recorded connections
 EMPTY_SERVICE = "default/client svc/default/empty tcp 80"
 
 

@@ -7,10 +7,12 @@ only if each field that the rules of a table load and compare is one that iptabl
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 _FAMILIES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}  # NFPROTO_*
+_FAMILY_NUMBERS = {name: number for number, name in _FAMILIES.items()}
+_MAX_NAME_BYTES = 255
 _NEW_TABLE = 0x0A00
 _ERROR = 2
 _HEADER = struct.Struct("<IH10xB3x")  # nlmsghdr (length, type) and nfgenmsg (family)
@@ -38,6 +40,24 @@ def parse_nft_tables(text: str) -> list[ListedTable]:
     return [ListedTable(*table, table in foreign) for table in _active_tables(bytes.fromhex(reply))]
 
 
+def with_only_names(line: str, rename: Callable[[str], str]) -> str:
+    """Return a line of that output with its tables renamed, and without any other data. Raises ValueError."""
+    if " " not in line:
+        tables = _active_tables(bytes.fromhex(line))
+        return b"".join(_table_message(family, rename(name)) for family, name in tables).hex()
+    number, name, *loads = line.split()
+    family = _FAMILIES.get(int(number), "ip")
+    is_of_iptables = all(_is_of_iptables(family, bytes.fromhex(load)) for load in loads)
+    return f"{_FAMILY_NUMBERS[family]} {rename(name)}" + ("" if is_of_iptables else " 00")
+
+
+def _table_message(family: str, name: str) -> bytes:
+    value = name.encode()[:_MAX_NAME_BYTES]
+    attribute = struct.pack("<HH", 4 + len(value), 1) + value
+    number = _FAMILY_NUMBERS.get(family) or int(family)
+    return _HEADER.pack(_HEADER.size + len(attribute), _NEW_TABLE, number) + attribute
+
+
 def _active_tables(reply: bytes) -> Iterator[tuple[str, str]]:
     while len(reply) >= _HEADER.size:
         length, kind, family = _HEADER.unpack_from(reply)
@@ -45,6 +65,8 @@ def _active_tables(reply: bytes) -> Iterator[tuple[str, str]]:
             raise ValueError("NFT_MSG_GETTABLE")
         attributes = _attributes(reply[_HEADER.size : length])
         if kind == _NEW_TABLE and not int.from_bytes(attributes.get(2, b"")) & 1:
+            if 1 not in attributes:
+                raise ValueError("NFTA_TABLE_NAME")
             yield _FAMILIES.get(family, str(family)), attributes[1].rstrip(b"\0").decode(errors="replace")
         reply = reply[length:]
 

@@ -20,9 +20,9 @@ from ko_tui.render.trace.verdict import replace_options_with_keys
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.recorded import PointCounts
     from ko_tui.backend.paths.trace.ofproto_counts import FlowCount, LiveCounts
     from ko_tui.backend.paths.trace.ofproto_model import NodePass, TableLookup
-    from ko_tui.backend.paths.trace.real_packets import PointCounts
     from ko_tui.backend.paths.trace.whole_path import WholePath
     from ko_tui.ovn.explain.model import PathStep
     from ko_tui.ovn.explain.trace.rail import RailRow

@@ -36,7 +36,7 @@ from ko_tui.widgets.textual_compat import clear_rendered_lines, release_removed_
 # These keys work without content, so they do not wait for the first load.
 FREE_KEYS = frozenset("12345678q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}
 # A dashboard may hang on a wall, where anyone can press keys.
-DISABLED_ON_DASHBOARD = frozenset({"go", "command_line", "save", "copy"})
+DISABLED_ON_DASHBOARD = frozenset({"go", "command_line", "save", "record", "copy"})
 
 
 class BaseScreen(ContentScreen):

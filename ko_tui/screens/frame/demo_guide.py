@@ -1,4 +1,4 @@
-"""The guide that leads a new user through the four faults of the demo cluster."""
+"""The guide that leads a new user through the five faults of the demo cluster."""
 
 from __future__ import annotations
 
@@ -15,23 +15,28 @@ if TYPE_CHECKING:  # the first paint does without the backend
     from ko_tui.screens.frame.notices import Notices
 
 FIRST_POD = "default/server"  # the source of the first fault, where the cursor starts
-SECOND_TRACE = "trace default/web-0 svc/kube-system/kube-dns udp 53"
+_TRACES = {
+    2: "trace default/web-0 svc/kube-system/kube-dns udp 53",
+    5: "trace default/client default/host-agent tcp 9100",
+}
 _STARTED_AT = int(time.time())
 _SUBJECTS = {
     1: (FIRST_POD, "prod/api"),
     2: ("default/web-0", "dns"),
     3: ("vpc2/tenant-b",),
     4: ("default/empty",),
+    5: ("default/client", ":9100"),
 }
 """A fault is found when a result is about all of these."""
 _HINTS = {
-    1: N_("Fault 1 of 4: default/server cannot connect to prod/api:80. Press t in Pods."),
-    2: N_("Fault 2 of 4: default/web-0 cannot resolve names. To trace: press : Up Enter"),
-    3: N_("Fault 3 of 4: vpc2/tenant-b has no network. Press 1 for Status."),
-    4: N_("Fault 4 of 4: svc/default/empty worked yesterday. Press 6 to see what changed."),
+    1: N_("Fault 1 of 5: default/server cannot connect to prod/api:80. Press t in Pods."),
+    2: N_("Fault 2 of 5: default/web-0 cannot resolve names. To trace: press : Up Enter"),
+    3: N_("Fault 3 of 5: vpc2/tenant-b has no network. Press 1 for Status."),
+    4: N_("Fault 4 of 5: svc/default/empty worked yesterday. Press 6 to see what changed."),
+    5: N_("Fault 5 of 5: client cannot reach host-agent:9100. To trace: press : Up Enter"),
 }
-_BUILDER_HINT = N_("Fault 1 of 4: trace default/server to prod/api, port 80, TCP.")
-_LAST_HINT = N_("All 4 faults found. Try next: :flows, :map. Your own cluster: ko-tui")
+_BUILDER_HINT = N_("Fault 1 of 5: trace default/server to prod/api, port 80, TCP.")
+_LAST_HINT = N_("All 5 faults found. Try next: :flows, :map. Your own cluster: ko-tui")
 
 
 class GuidedScreen(Protocol):
@@ -67,19 +72,19 @@ def note_results(screen: GuidedScreen, subjects: Collection[str]) -> None:
 
 def note_trace(screen: GuidedScreen, plan: TracePlan) -> None:
     """Note the fault that a trace shows."""
-    note_results(screen, [f"{plan.source.key} {plan.destination.key}"])
+    note_results(screen, [f"{plan.source.key} {plan.destination.key} {plan.dialled}"])
 
 
 def suggested_commands(screen: GuidedScreen) -> list[str]:
     """Return the lines that the demo adds to the command history.
 
-    The trace of the second fault is offered before any command is typed, and when the guide reaches that fault.
+    The trace of a fault is offered when the guide reaches it; that of the second also before any command is typed.
     """
     if not _is_guided(screen):
         return []
     typed = {entry["line"] for entry in screen.ko.command_history.entries() if entry["at"] >= _STARTED_AT}
-    is_next = not typed or _next_fault(screen.ko.demo_faults_seen) == 2
-    return [SECOND_TRACE] if is_next and SECOND_TRACE not in typed else []
+    line = _TRACES.get(_next_fault(screen.ko.demo_faults_seen), "" if typed else _TRACES[2])
+    return [line] if line and line not in typed else []
 
 
 def _next_fault(seen: set[int]) -> int:

@@ -41,7 +41,11 @@ class Exporter:
         path = Path(expand_home(file_name)).absolute()
         if os.path.exists(path):  # noqa: PTH110  # Path.exists raises for a name that is too long
             self._notices.show(tr("File exists. Choose another with :save FILE: {path}", path=path), "bad")
-            return
+        else:
+            self.write(path)
+
+    def write(self, path: Path) -> None:
+        """Write the content in the format that the suffix selects."""
         try:
             write_file(path, self._screen.file_text(path).encode("utf-8", "replace"))
         except OSError as error:
@@ -52,8 +56,12 @@ class Exporter:
             )
             self._notices.show(problem, "bad")
         else:
-            self._screen.ko.save_folder = path.parent
-            self._notices.show(tr("Saved to {path}", path=path), "good")
+            self.report_saved(path)
+
+    def report_saved(self, path: Path) -> None:
+        """Show that a file was written, and propose its folder next time."""
+        self._screen.ko.save_folder = path.parent
+        self._notices.show(tr("Saved to {path}", path=path), "good")
 
     def action_exact(self) -> None:
         """Show the shell commands that produce the content."""

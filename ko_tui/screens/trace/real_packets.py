@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.follow.packets import follow, require_live_cluster
+from ko_tui.backend.access.recorded import RecordedPackets
+from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.query import Probe, check_need
-from ko_tui.backend.commands.trace.captures import with_captures, with_counts
+from ko_tui.backend.commands.trace.captures import captured, with_captures, with_counts, with_recorded_capture
+from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
@@ -30,18 +32,23 @@ class RealPackets:
         self._screen = screen
 
     def action_probe(self) -> None:
-        if self._is_allowed(tr("trace --probe sends packets")):
+        if self._is_allowed(
+            tr("trace --probe sends packets"), lambda packets: packets.probe or packets.capture
+        ):
             self._screen.when_complete(self._probe)
 
     def action_follow(self) -> None:
-        if self._is_allowed(tr("A capture reads the payload of packets")):
+        if self._is_allowed(tr("A capture reads the payload of packets"), lambda packets: packets.capture):
             self._screen.when_complete(self._follow)
 
-    def _is_allowed(self, reason: str) -> bool:
+    def _is_allowed(self, reason: str, recording: Callable[[RecordedPackets], object]) -> bool:
         session = self._screen.session
         assert session is not None
+        plan = self._screen.result.plan
+        if not session.live and not recording(recorded_packets(session, plan)):
+            self._screen.notices.warn(packets_not_recorded(plan).what)
+            return False
         try:
-            require_live_cluster(session)
             check_need(Probe(reason), session.options)
         except KoError as error:
             self._screen.notices.show_error(error)
@@ -65,6 +72,8 @@ class RealPackets:
         shown = screen.result if screen.result.attempt else traced
 
         def count(session: Cluster, cancel: Cancel) -> TraceResult:
+            if record := recorded_packets(session, traced.plan).capture:
+                return with_recorded_capture(shown, record)
             paths = follow(
                 session,
                 traced,
@@ -72,7 +81,7 @@ class RealPackets:
                 on_text=lambda text: screen.report_progress(cancel, text, latest=True),
                 on_counts=lambda paths: screen.report_progress(cancel, paths),
             )
-            return with_captures(shown, paths)
+            return with_captures(shown, captured(shown, paths))
 
         screen.run_task(
             TOPIC,
@@ -96,4 +105,8 @@ class RealPackets:
             screen.notices.show(tr("If the cluster has changed, press r to trace again."))
         if result.attempt:
             screen.failed_probe = result.diagnosis.deciding if result.works is False else None
+        earlier = screen.packets
+        screen.packets = RecordedPackets(
+            result.packets.probe or earlier.probe, result.packets.capture or earlier.capture
+        )
         screen.show_result(replace(result, datapath=screen.result.datapath))

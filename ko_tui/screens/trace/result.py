@@ -10,7 +10,9 @@ from textual.widget import Widget
 from textual.widgets import Static
 
 from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.paths.trace.recorded import connection_key, has_whole_path, recorded_packets
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.backend.paths.trace.service import with_endpoint
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -30,6 +32,7 @@ from ko_tui.screens.frame.links import flow_object
 from ko_tui.screens.trace.counters import PacketCounters
 from ko_tui.screens.trace.packet_commands import PacketCommands
 from ko_tui.screens.trace.real_packets import TOPIC, RealPackets
+from ko_tui.screens.trace.saving import ConnectionExporter
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.screens.trace.why_not import WhyNotScreen
 from ko_tui.widgets.commands import Command, logs_command, object_command
@@ -99,6 +102,12 @@ class TraceScreen(VerdictScreen):
             N_("since"),
             colon=("when",),
         ),
+        Command(
+            "trace.record",
+            Shortcut.RECORD,
+            N_("Save a snapshot with this connection, its probe and its counts"),
+            N_("snapshot"),
+        ),
         Command("trace.counts", None, N_("Show packet counters (again: delta)"), colon=("counts",)),
         Command("trace.no-counts", None, N_("Hide counters"), colon=("no-counts",)),
         logs_command("trace"),
@@ -142,9 +151,28 @@ class TraceScreen(VerdictScreen):
         hints = [(keys.get("unfold", ""), tr("unfold")), (registers, tr("register"))]
         if self.result.failed_reply:
             hints.insert(0, (keys.get("reply", ""), tr("reply")))
-        may_send = self.session and self.session.live and self.session.options.mode != STRICT
-        can_probe = may_send and self.result.plan.can_be_probed
+        can_probe = "probe" not in self.unavailable_actions()
         return [(keys.get("probe", ""), tr("probe")), *hints] if can_probe else hints
+
+    def unavailable_actions(self) -> Sequence[str]:
+        """Return the actions that cannot work for this connection. The key bar leaves them out."""
+        session = self.session
+        plan = self.result.plan
+        if session is None or session.options.mode == STRICT:
+            return ("probe", "follow", "record")
+        packets = recorded_packets(session, plan)
+        works = {
+            "probe": plan.can_be_probed and (session.live or packets.probe),
+            "follow": session.live or packets.capture,
+            "record": session.live and plan.request.is_ordinary,
+        }
+        return [action for action, is_available in works.items() if not is_available]
+
+    def action_record(self) -> None:
+        ConnectionExporter(self).propose_snapshot()
+
+    def take_save(self, file_name: str) -> None:
+        ConnectionExporter(self).take_save(file_name)
 
     def crumbs(self) -> Sequence[str]:
         line = self.result.plan.request.line()
@@ -215,6 +243,8 @@ class TraceScreen(VerdictScreen):
             TOPIC,
         ):  # they belong to the old result
             self.cancel_task(topic)
+        if connection_key(result.plan) != connection_key(self.result.plan):
+            self.packets = RecordedPackets()
         self.result = result
         self.caveats = ()
         self.counters.current = self.stages.counts = None
@@ -343,10 +373,11 @@ class TraceScreen(VerdictScreen):
         return (plan.source if plan.source.node == self.current_node() else plan.destination).lsp
 
     def action_openflow(self) -> None:
-        """Unfold or fold the tables. A snapshot has only the recorded flows of the selected stage."""
+        """Unfold or fold the tables. Without a recording, a snapshot has only the flows of the selected stage."""
         selected = self.stages.current
         node = self.current_node()
-        if self.session is not None and not self.session.live and selected and selected.stage.uuid and node:
+        is_traceable = self.session is None or has_whole_path(self.session, self.result.plan)
+        if not is_traceable and selected and selected.stage.uuid and node:
             self.navigator.begin_visit("openflow", f"{node} cookie=0x{selected.stage.uuid}")
             return
         if self.stages.rail.datapath:

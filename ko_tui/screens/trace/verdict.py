@@ -9,11 +9,13 @@ from typing import TYPE_CHECKING
 
 from textual.widgets import Static
 
+from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.commands.trace.command import with_openflow, with_round_trip
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.simulator import southbound_is_cached
-from ko_tui.backend.paths.trace.ofproto import trace_datapath
+from ko_tui.backend.paths.trace.ofproto import trace_requested_datapath
+from ko_tui.backend.paths.trace.recorded import time_text
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace.verdict import main_outcome
@@ -51,6 +53,7 @@ class VerdictScreen(BaseScreen):
         self.result = result
         self.previous_result: TraceResult | None = None  # before the trace was repeated
         self.failed_probe: Finding | None = None  # the verdict of the last one
+        self.packets = RecordedPackets()  # the last probe and the last capture
         self._completed = result  # the whole connection, without real packets
         self._waiting: Callable[[TraceResult], None] | None = None
 
@@ -60,6 +63,9 @@ class VerdictScreen(BaseScreen):
             remember_trace(self, result.plan.request, result.outcome)
         self.result = result
         self.show_verdict()
+        if result.recorded_at:
+            self.count_text = tr("recorded at {time}", time=time_text(result.recorded_at).partition(" ")[2])
+            self.update_title()
 
     def when_complete(self, then: Callable[[TraceResult], None]) -> None:
         """Call ``then`` with the trace of the whole connection, as soon as that is read."""
@@ -134,7 +140,7 @@ class VerdictScreen(BaseScreen):
 
         self.run_task(
             "datapath",
-            lambda session, cancel: trace_datapath(session, result, cancel=cancel),
+            lambda session, cancel: trace_requested_datapath(session, result, cancel),
             add,
             label=tr("tracing on the nodes"),
             opens_screen=True,

@@ -1,7 +1,8 @@
 """``python -m tests.support.lab.demo FILE``: record the demo from the lab with the real kube-ovn-controller.
 
 The objects and the changes of one day are in ``tests/fixtures/demo/``. They have three faults; for the fourth, a pod's
-interface loses its iface-id. The history is that of the real databases. Only its times are moved, and those of the
+interface loses its iface-id, and the fifth is a rule in a node's firewall.
+The history is that of the real databases. Only its times are moved, and those of the
 objects with them, so that the minutes of the recording spread over the day before.
 """
 
@@ -14,24 +15,37 @@ import re
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import yaml
 
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.archive import Archive, write_archive
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.snapshot.connections import NamedConnection, tried
+from ko_tui.backend.commands.snapshot.save import save_snapshot
+from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.ovsdb.records import records
 from tests.support.folders import FIXTURES
 from tests.support.lab import central
 from tests.support.lab.kube_ovn.lab import QUIET_AFTER_RETRY, ControllerLab
-from tests.support.lab.places import LabFailed, until
-from tests.support.lab.topology import NODES, WORKER2
+from tests.support.lab.places import NETNS, LabFailed, until
+from tests.support.lab.topology import API_SERVER_PORT, CONTROL, NODES, WORKER, WORKER2
 
 FOLDER = FIXTURES / "demo"
 INSTALLED_AT = "02:10:00"
+METRICS_PORT = 9100
+FIREWALL_RULE = f"-A INPUT ! -s 172.18.0.0/16 -p tcp --dport {METRICS_PORT} -j DROP"
 UNBOUND_PORT = "tenant-b.vpc2"
 
 
@@ -87,6 +101,56 @@ def unbind_port(lab: ControllerLab) -> None:
     until(lambda: not lab.cluster.sbctl(*chassis).strip(), f"{UNBOUND_PORT} on no node")
 
 
+def set_up_nodes(lab: ControllerLab) -> None:
+    """Open the ports of the API server and of host-agent, and allow only nodes to connect to the second."""
+    lab.listen(CONTROL, API_SERVER_PORT, address=NODES[0].ip)
+    lab.listen(WORKER, METRICS_PORT)
+    lab.cluster.shell(WORKER, f"iptables-nft {FIREWALL_RULE}").check_returncode()
+
+
+def stop_router_solicitations(lab: ControllerLab) -> None:
+    """Keep the lab's idle interfaces from adding to the rates of drops."""
+    script = "echo 0 | tee /proc/sys/net/ipv6/conf/*/router_solicitations"
+    for netns in NETNS.glob(lab.cluster.netns("*")):
+        subprocess.run(["nsenter", f"--net={netns}", "sh", "-c", script], check=True, capture_output=True)
+
+
+@contextmanager
+def blocked_traffic(lab: ControllerLab) -> Iterator[None]:
+    """Let default/server retry its connection to prod/api, so that the drops of the policy have a rate."""
+    done = threading.Event()
+
+    def retry() -> None:
+        while not done.wait(0.1):
+            lab.cluster.ask("default/server", "10.16.0.20", 80, seconds=0.2)
+
+    thread = threading.Thread(target=retry)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join()
+
+
+def connections(cluster: Cluster) -> Iterator[NamedConnection]:
+    """Yield those of connections.yaml, and the ones that the Pods screen traces."""
+    lines = yaml.safe_load((FOLDER / "connections.yaml").read_text())
+    for line in lines["tried"]:
+        yield tried(cluster, make_plan(cluster, parse_line(line)), Cancel(), Frontend())
+    for line in (*lines["read"], *_essential_lines(cluster)):
+        yield NamedConnection(make_plan(cluster, parse_line(line)))
+
+
+def _essential_lines(cluster: Cluster) -> Iterator[str]:
+    for nic in cluster.inventory().endpoints:
+        if nic.kind in ("pod", "attachment") and nic.lsp and not nic.host_network:
+            yield f"{nic.key} {nic.gateway.partition(',')[0]} icmp"
+            if nic.kind == "pod":
+                yield f"{nic.key} svc/kube-system/kube-dns udp 53"
+                yield f"{nic.key} svc/default/kubernetes tcp 443"
+
+
 def send_traffic(lab: ControllerLab) -> None:
     """Check the faults with real packets, which also fill the counters. Raises LabFailed."""
     for source, address, port, protocol, works in (
@@ -96,6 +160,7 @@ def send_traffic(lab: ControllerLab) -> None:
         ("default/web-0", "10.96.0.10", 53, "UDP", False),
         ("default/server", "10.96.0.101", 80, "TCP", True),
         ("default/server", "10.96.0.102", 80, "TCP", False),
+        ("default/client", NODES[1].ip, METRICS_PORT, "TCP", False),
     ):
         replies = [lab.cluster.ask(source, address, port, protocol) for _ in range(3)]
         if any(replies) != works:
@@ -116,12 +181,23 @@ def record(lab: ControllerLab, clock: Clock, file: Path) -> None:
     compact(lab)
     play_day(lab, clock)
     unbind_port(lab)
+    set_up_nodes(lab)
+    stop_router_solicitations(lab)
     send_traffic(lab)
     lab.settle()
-    with tempfile.TemporaryDirectory() as folder:
+    save(lab, clock, file)
+
+
+def save(lab: ControllerLab, clock: Clock, file: Path) -> None:
+    """Save the lab with its connections. Raises LabFailed if a part is missing."""
+    options = SessionOptions(kubeconfig=str(lab.kubeconfig))
+    with tempfile.TemporaryDirectory() as folder, closing(open_session(options)) as cluster:
         saved = Path(folder, file.name)
-        command = [sys.executable, "-m", "ko_tui", "snapshot", "save", str(saved)]
-        subprocess.run(command, env=lab.environment(), check=True)
+        named = list(connections(cluster))
+        with blocked_traffic(lab):
+            manifest = save_snapshot(cluster, saved, connections=named)
+        if manifest.failed:
+            raise LabFailed(str(manifest.failed))
         copy_with_times(Archive(saved), file, clock)
 
 

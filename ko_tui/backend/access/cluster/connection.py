@@ -64,7 +64,7 @@ from ko_tui.backend.access.source import (
     UnauthorizedError,
     check_login,
 )
-from ko_tui.errors import KoError
+from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
@@ -240,6 +240,13 @@ class Cluster:
         Raises NotFoundError if the cluster does not have that kind.
         """
         return self.source.list(resource, **options).items
+
+    def all_objects(self, resource: Resource, **options: Unpack[ListOptions]) -> Sequence[KubeObject]:
+        """Return :meth:`objects` to prove that one is absent. Raises ClusterError if the list is incomplete."""
+        listing = self.source.list(resource, **options)
+        if not listing.complete:
+            raise ClusterError(listing.reason)
+        return listing.items
 
     def app_pods(self, *apps: str, max_age: float = PODS_AGE) -> Sequence[KubeObject]:
         """Return every pod of Kube-OVN with one of these ``app`` labels, ready or not."""

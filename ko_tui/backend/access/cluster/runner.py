@@ -112,6 +112,16 @@ class CommandRunner:
         """Return a runner with the same guard and audit log, for another source of the same cluster."""
         return CommandRunner(source, self._guard, self._audit, self._mode)
 
+    def with_listener(self, on_run: Callable[[CommandRun], None]) -> CommandRunner:
+        """Return a runner that also reports each command that has ended, including those of a batch."""
+
+        def audit(run: CommandRun, allowed: bool, reason: str) -> None:
+            self._record(run, allowed=allowed, reason=reason)
+            if run.exit_code is not None:
+                on_run(run)
+
+        return CommandRunner(self._source, self._guard, audit, self._mode)
+
     def read_only(self) -> CommandRunner:
         """Return a runner with the same audit log that cannot write, whatever the mode of this one."""
         return (

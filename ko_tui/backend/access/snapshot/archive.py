@@ -19,6 +19,7 @@ from typing import IO, Any, BinaryIO
 
 import msgspec
 
+from ko_tui.backend.access.recorded import RecordedConnection
 from ko_tui.backend.access.source import RequestCancelledError
 from ko_tui.errors import KoError, reason_of
 from ko_tui.i18n import N_, encode_phrase, tr
@@ -113,6 +114,7 @@ class SnapshotManifest(msgspec.Struct, frozen=True):
     runs: tuple[SavedRun, ...] = ()
     failed: tuple[SaveFailure, ...] = ()
     has_altered_match: bool = False  # by redaction
+    connections: tuple[RecordedConnection, ...] = ()
 
     def referenced_members(self) -> set[str]:
         """Return the members that ``objects`` and ``runs`` refer to."""

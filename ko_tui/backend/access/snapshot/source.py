@@ -95,7 +95,7 @@ def _is_archive(path: Path) -> bool:
         return stream.read(2) == b"PK"
 
 
-def _normalize_argv(argv: tuple[str, ...]) -> tuple[str, ...]:
+def normalize_argv(argv: tuple[str, ...]) -> tuple[str, ...]:
     """Return a command with one spelling of its table, and without options that do not affect its output.
 
     --no-names is the default in a pipe.
@@ -126,12 +126,14 @@ class SnapshotSource:
         self._items: dict[str, list[msgspec.Raw]] = {}
         self._kinds: dict[tuple[str, str], SavedObjects] = {}
         self._runs: dict[tuple[PodRef, tuple[str, ...]], SavedRun] = {}
+        connections = archive.manifest.connections if archive else ()
+        self.recorded = {connection.key: connection for connection in connections}
         if archive is not None:
             self._kinds = {(kind.group, kind.plural): kind for kind in archive.manifest.objects}
             runs = [(PodRef(run.namespace, run.pod, run.container), run) for run in archive.manifest.runs]
             self._runs = {(pod, run.argv): run for pod, run in runs}
             for pod, run in runs:
-                self._runs.setdefault((pod, _normalize_argv(run.argv)), run)
+                self._runs.setdefault((pod, normalize_argv(run.argv)), run)
 
     @cached_property
     def info(self) -> SourceInfo:
@@ -303,7 +305,7 @@ class SnapshotSource:
     def _saved_result(self, pod: PodRef, argv: tuple[str, ...]) -> ExecResult | None:
         if self.archive is None:
             return None
-        plain_argv = _normalize_argv(argv)
+        plain_argv = normalize_argv(argv)
         runs = (self._runs.get((pod, form)) for form in (argv, plain_argv, *_former_commands(argv)))
         if run := next(filter(None, runs), None):
             return ExecResult(

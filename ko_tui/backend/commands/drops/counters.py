@@ -22,6 +22,7 @@ from ko_tui.backend.commands.drops.node_counters import (
     read_node,
 )
 from ko_tui.backend.commands.drops.rules import ROUTINE_REASONS, RuleResolver
+from ko_tui.backend.commands.drops.saved_counters import saved_reading
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of, join_first
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -214,7 +215,7 @@ def read_drop_counters(
         raise _no_counters_error(cluster)
     rules = RuleResolver(cluster)
     rules_error = _load_rules(rules, counters)
-    rows = [row for node in counters for row in _node_drops(node, counters[node], earlier.get(node), rules)]
+    rows = list(_all_drops(cluster, counters, earlier, rules))
     drops, size_checks = _split_size_checks(rows)
     return DropReport(
         taken_at,
@@ -328,6 +329,16 @@ def _load_rules(rules: RuleResolver, counters: Mapping[str, NodeCounters]) -> st
     except KoError as error:
         return error.what
     return ""
+
+
+def _all_drops(
+    cluster: Cluster,
+    counters: Mapping[str, NodeCounters],
+    earlier: Mapping[str, NodeCounters],
+    rules: RuleResolver,
+) -> Iterator[RuleDrops]:
+    for node, latest in counters.items():
+        yield from _node_drops(node, latest, saved_reading(cluster, node, latest) or earlier.get(node), rules)
 
 
 def _node_drops(

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.question import question
+from ko_tui.backend.access.recorded import PointCounts
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow.arrival import find_doubt
 from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture
@@ -33,7 +34,6 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
-from ko_tui.backend.paths.trace.real_packets import PointCounts
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import ClusterError, UsageError

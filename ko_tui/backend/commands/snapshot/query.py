@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import closing
 from datetime import datetime
 from pathlib import Path
@@ -17,9 +17,13 @@ from ko_tui.backend.access.snapshot.archive import Archive, SnapshotManifest
 from ko_tui.backend.access.snapshot.file_warnings import redaction_warnings
 from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.query import Frontend, Query, Result, argument, option
+from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
+from ko_tui.backend.commands.snapshot.connections import NamedConnection, tried
 from ko_tui.backend.commands.snapshot.redaction.copy import redact_snapshot
 from ko_tui.backend.commands.snapshot.save import save_snapshot, temporary_snapshot
+from ko_tui.backend.commands.workloads import with_chosen_pods
+from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.request import check_request, parse_line
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.files import check_free, replace_file, short_path, state_path
@@ -58,8 +62,8 @@ SnapshotResult = SavedSnapshot | SnapshotContents | DatabaseContents
 
 
 class SnapshotQuery(Query[SnapshotResult], frozen=True):
-    """Save the cluster's OVN databases, objects and Open vSwitch state to a file, or show what a file holds.
-    Open it with ko-tui --snapshot FILE; Secrets are never read."""
+    """Save the cluster's OVN databases, objects, and the nodes' Open vSwitch, routes and firewalls to a file, or
+    show what a file holds. Open it with ko-tui --snapshot FILE; Secrets are never read."""
 
     action: Annotated[Literal["save", "show"], argument("")]
     file: Annotated[str, argument("", metavar="FILE.kosnap")]
@@ -68,6 +72,14 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
         str,
         option("always save these nodes; others are added until there are 20", metavar="NODE,..."),
     ] = ""
+    connection: Annotated[
+        tuple[str, ...],
+        option(
+            "also record the whole path of a connection, such as 'client svc/web tcp 80'; may be repeated",
+            metavar="PACKET",
+        ),
+    ] = ()
+    probe: Annotated[bool, option("also try each connection, and count its packets")] = False
     force: Annotated[bool, option("overwrite an existing file")] = False
 
     output_formats: ClassVar = ()
@@ -93,7 +105,13 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             return args
         raise UsageError(problem, did_you_mean(shlex.join(["ko-tui", "snapshot", *words])))
 
+    def needs(self) -> Iterator[Need]:
+        if self.connection:
+            yield Live("snapshot save --connection")
+            yield Probe(tr("Recording a connection runs commands inside pods"))
+
     def validate(self, options: SessionOptions) -> None:
+        self._validate_connections()
         if self.redact and self.action == "show":
             line = ["ko-tui", "--snapshot", self.file, "snapshot", "save", "--redact", "public.kosnap"]
             raise UsageError(tr("snapshot show does not redact."), did_you_mean(shlex.join(line)))
@@ -102,15 +120,35 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
         if self.action == "save":
             check_free(Path(self.file), force=self.force)
 
+    def _validate_connections(self) -> None:
+        if (self.probe or self.connection) and not (self.connection and self.action == "save"):
+            raise UsageError(
+                tr("--connection needs snapshot save, and --probe needs --connection."),
+                did_you_mean("ko-tui snapshot save FILE --connection 'client svc/web tcp 80' --probe"),
+            )
+        for line in self.connection:
+            check_request(parse_line(line))
+
+    def _connections(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> list[NamedConnection]:
+        """Return the connections to save. All names are resolved before the first probe."""
+        requests = (parse_line(line, namespace=cluster.default_namespace) for line in self.connection)
+        with cluster.question():
+            chosen = (with_chosen_pods(cluster, request, frontend, checks_dns=True) for request in requests)
+            plans = [make_plan(cluster, request) for request in chosen]
+        return [
+            tried(cluster, plan, cancel, frontend) if self.probe else NamedConnection(plan) for plan in plans
+        ]
+
     def uses_cluster(self, options: SessionOptions) -> bool:
         return self.action == "save" and not (self.redact and (options.snapshot or options.demo))
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> SavedSnapshot:
         path = Path(self.file)
         nodes = [node for node in self.nodes.split(",") if node]
+        connections = self._connections(cluster, cancel, frontend)
         if not self.redact:
-            return _saved(path, save_snapshot(cluster, path, nodes=nodes))
-        with temporary_snapshot(cluster, path, nodes=nodes) as archive:
+            return _saved(path, save_snapshot(cluster, path, nodes=nodes, connections=connections))
+        with temporary_snapshot(cluster, path, nodes=nodes, connections=connections) as archive:
             return _redact(archive, path, frontend)
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> SnapshotResult:

@@ -9,9 +9,12 @@ from typing import IO, Any
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.ipsec_keys import exec_without_keys
 from ko_tui.backend.access.snapshot.archive import LOGS, PREVIOUS_LOGS, ArchiveWriter, SavedRun
+from ko_tui.backend.access.snapshot.source import normalize_argv
 from ko_tui.backend.access.source import ExecResult, OnBytes, PodRef, Source
+from ko_tui.ovn.output.ofproto_trace import parse
 
 MAX_SAVED_OUTPUT = 256 << 20  # bytes; a command with more output fails
 _SUCCESS = ExecResult(b"", b"", 0, 0.0)
@@ -53,15 +56,30 @@ class RecordingSource:
                 **options,
             )
             result = replace(result, stderr=stderr.getvalue())
-            with self._lock:
-                is_first = (pod, argv) not in self._seen
-                self._seen.add((pod, argv))
-            if is_first and not options.get("stdin") and not _prints_rows(argv):
-                save_run(self._writer, pod, argv, stdout, result)
+            if not options.get("stdin") and not _prints_rows(argv):
+                self._save_once(pod, argv, stdout, result)
             stdout.seek(0)
             return replace(
                 result, stdout=b"" if on_stdout else stdout.read(), stderr=b"" if on_stderr else result.stderr
             )
+
+    def save(self, run: CommandRun) -> None:
+        """Save a command that has run on another source of the same cluster."""
+        result = ExecResult(b"", run.stderr.encode(), run.exit_code or 0, run.duration_ms)
+        self._save_once(run.pod, run.argv, io.BytesIO(run.stdout.encode()), result)
+
+    def _save_once(self, pod: PodRef, argv: tuple[str, ...], stdout: IO[bytes], result: ExecResult) -> None:
+        is_final = True
+        if "ofproto/trace" in argv:  # it is repeated until the switch has resolved the tunnel's next hop
+            argv = normalize_argv(argv)
+            stdout.seek(0)
+            is_final = not parse(stdout.read().decode(errors="replace")).no_neighbour
+        with self._lock:
+            if (pod, argv) in self._seen:
+                return
+            if is_final:
+                self._seen.add((pod, argv))
+        save_run(self._writer, pod, argv, stdout, result)
 
     def logs(self, pod: PodRef, **options: Any) -> bytes:
         log = self._source.logs(pod, **options)

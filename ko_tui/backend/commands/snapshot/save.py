@@ -1,4 +1,4 @@
-"""Save a live cluster: its databases, Kubernetes objects and the state of the nodes' Open vSwitch.
+"""Save a live cluster: its databases, Kubernetes objects and the nodes' Open vSwitch and network stacks.
 
 Secrets, ConfigMap contents and container environments, except NODE_IPS of ovn-central, are never saved.
 Of an object's last applied configuration,
@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager, suppress
+from copy import copy
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -30,6 +31,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
 from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.kinds.base import UndecodableError
 from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.pods import Pod
@@ -37,6 +39,7 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.progress import TICK_SECONDS, ProgressStep, step
+from ko_tui.backend.access.recorded import ConnectionKey, RecordedConnection
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.access.snapshot.archive import (
     FORMAT,
@@ -59,14 +62,23 @@ from ko_tui.backend.access.source import (
     PODS,
     SERVICES,
     Cancel,
+    ExecResult,
     JsonObject,
     Listing,
     NotFoundError,
     Resource,
     Source,
 )
+from ko_tui.backend.commands.drops.node_counters import NodeCounters, read_node
+from ko_tui.backend.commands.drops.saved_counters import EARLIER_DROPS
 from ko_tui.backend.commands.ko.tools.run import run_tool
+from ko_tui.backend.commands.snapshot.connections import (
+    NamedConnection,
+    record_connection,
+    require_recordable,
+)
 from ko_tui.backend.commands.snapshot.recording import RecordingSource, save_run
+from ko_tui.backend.commands.snapshot.stacks import read_node_stack
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.budget import has_own_netns
@@ -83,6 +95,7 @@ from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.flows.openflow import DUMP_FLOWS, DUMP_GROUPS, DUMP_SECONDS
 from ko_tui.backend.model.names.kinds import CUSTOM_GROUPS, LAST_APPLIED
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.network.gateways.pods import record_gateways
 from ko_tui.backend.network.subnets.manifests import applied_subnets
@@ -114,41 +127,54 @@ _OnPage = Callable[[Sequence[KubeObject]], None]
 _Job = tuple[str, Callable[[], object]]  # its name in progress and failures, and its function
 
 
-def save_snapshot(cluster: Cluster, path: Path, *, nodes: Collection[str] = ()) -> SnapshotManifest:
+def save_snapshot(
+    cluster: Cluster, path: Path, *, nodes: Collection[str] = (), connections: Sequence[NamedConnection] = ()
+) -> SnapshotManifest:
     """Save a cluster to ``path``. Return the manifest, whose ``failed`` lists what was not read.
 
-    Open vSwitch is saved for the ``nodes``, and for others up to MAX_NODES.
+    The ``nodes`` and those of the ``connections`` are saved, and others up to MAX_NODES.
 
     Raises UsageError for a saved cluster, SnapshotError if the file cannot be written, and ClusterError if the pods
     cannot be listed.
     """
     with write_archive(path) as writer:
-        return _write_snapshot(cluster, writer, nodes)
+        return _write_snapshot(cluster, writer, nodes, connections)
 
 
 @contextmanager
-def temporary_snapshot(cluster: Cluster, beside: Path, *, nodes: Collection[str] = ()) -> Iterator[Archive]:
+def temporary_snapshot(
+    cluster: Cluster,
+    beside: Path,
+    *,
+    nodes: Collection[str] = (),
+    connections: Sequence[NamedConnection] = (),
+) -> Iterator[Archive]:
     """Yield a snapshot like that of :func:`save_snapshot`. Its file has no name, so even a crash leaves no copy."""
     folder = str(beside.parent)
     with reporting_write_errors(beside), TemporaryFile(dir=folder) as file:
         with closing(ArchiveWriter(file, folder)) as writer:
-            _write_snapshot(cluster, writer, nodes)
+            _write_snapshot(cluster, writer, nodes, connections)
         with closing(Archive(beside, file)) as archive:
             yield archive
 
 
-def _write_snapshot(cluster: Cluster, writer: ArchiveWriter, nodes: Collection[str]) -> SnapshotManifest:
+def _write_snapshot(
+    cluster: Cluster, writer: ArchiveWriter, nodes: Collection[str], connections: Sequence[NamedConnection]
+) -> SnapshotManifest:
     if not cluster.live:
         raise UsageError(tr("This is already a snapshot."), tr("Copy its file, or add --redact."))
     for node in nodes:
         cluster.ovs(node)  # fails for a wrong name, before anything is saved
+    for connection in connections:
+        require_recordable(cluster, connection.plan)
     started = time.time()
     for database in DATABASES:
         with suppress(KoError):  # the jobs of this database record the failure
             prefer_longest_log(cluster, database)
     recorded = _recording_cluster(cluster, writer)
+    saver = _Saver(cluster, recorded, writer)
     try:
-        _Saver(cluster, recorded, writer).run(nodes)
+        saver.run(nodes, connections)
     finally:
         recorded.pool.shutdown(wait=False, cancel_futures=True)
     manifest = SnapshotManifest(
@@ -159,6 +185,7 @@ def _write_snapshot(cluster: Cluster, writer: ArchiveWriter, nodes: Collection[s
         server=cluster.info.server,
         user=cluster.info.user,
         namespace=cluster.namespace,
+        connections=tuple(saver.connections.values()),
     )
     return writer.finish(manifest)
 
@@ -186,14 +213,21 @@ class _Saver(Struct):
     writer: ArchiveWriter
     cancel: Cancel = field(default_factory=Cancel)
     unresponsive: UnresponsiveNodes = field(default_factory=UnresponsiveNodes)
+    connections: dict[ConnectionKey, RecordedConnection] = {}
+    drops: dict[str, NodeCounters | None] = {}  # the first reading of each node
 
-    def run(self, named_nodes: Collection[str]) -> None:
+    def run(self, named_nodes: Collection[str], connections: Sequence[NamedConnection]) -> None:
         """Run all jobs, and record those that fail. Raises RequestCancelledError."""
         databases = list(self._database_jobs())
-        nodes = self._choose_nodes(named_nodes)
+        ends = (end.node for named in connections for end in (named.plan.client, named.plan.destination))
+        nodes = self._choose_nodes({*named_nodes, *ends})
+        counters = [(f"drops of {node}", partial(self._read_drops, node)) for node in nodes.chosen]
         others = [*self._cluster_jobs(nodes), *self._node_jobs(nodes.chosen)]
-        with step(N_("{done:,} of {count:,} parts saved"), len(databases) + len(others)) as progress:
+        count = len(counters) + len(databases) + len(connections) + len(others)
+        with step(N_("{done:,} of {count:,} parts saved"), count) as progress:
             self._run_jobs(databases, 1, progress)  # one at a time, since each takes much memory
+            self._save_connections(connections, progress)
+            self._run_jobs(counters, PARALLEL, progress)
             self._run_jobs(others, PARALLEL, progress)
 
     def _run_jobs(self, jobs: Sequence[_Job], threads: int, progress: ProgressStep) -> None:
@@ -263,6 +297,8 @@ class _Saver(Struct):
         yield f"interfaces of {node}", partial(self._run_on_node, node, LIST_INTERFACES)
         yield f"logs of {node}", partial(read_daemon_logs, self.recorded, node)
         yield f"groups of {node}", partial(self._run_on_node, node, DUMP_GROUPS)
+        if self.cluster.options.mode != STRICT:
+            yield f"network stack of {node}", partial(self._save_stack, node)
         yield f"OpenFlow of {node}", partial(self._save_flows, node)
 
     def _tool_job(self, words: Sequence[str]) -> _Job:
@@ -281,6 +317,38 @@ class _Saver(Struct):
                 pod, DUMP_FLOWS, timeout=DUMP_SECONDS, cancel=self.cancel, on_stdout=lambda _: None
             )
         )
+        if earlier := self.drops.get(node):
+            flows = "".join(f"{flow.raw}\n" for flow in earlier.flows.values() if flow.raw)
+            interval = ExecResult(b"", b"", 0, (time.monotonic() - earlier.read_at) * 1000)
+            save_run(self.writer, pod, EARLIER_DROPS, io.BytesIO(flows.encode()), interval)
+
+    def _read_drops(self, node: str) -> None:
+        """Take the first reading for the rates. The later jobs of a node report why it cannot be read."""
+        if self.cluster.options.mode != STRICT:  # which would download all flows twice
+            read = partial(read_node, self.cluster, node, None, self.cancel)
+            self.drops[node] = read_or(None, self.unresponsive.call, node, read)
+
+    def _save_stack(self, node: str) -> None:
+        """Read a stack in batches, which ``recorded`` cannot do."""
+        view = copy(self.recorded)
+        view.runner = self.cluster.runner.with_listener(cast(RecordingSource, self.recorded.source).save)
+        read_node_stack(view, node)
+
+    def _save_connections(self, connections: Sequence[NamedConnection], progress: ProgressStep) -> None:
+        """Trace all connections in one question. Each command then has one output, as in a replay."""
+        with self.recorded.question():
+            for named in connections:
+                try:
+                    self._save_connection(named)
+                except KoError as error:
+                    name = named.plan.request.line()
+                    self.writer.failed.append(SaveFailure(name, UnreadError.of(error, name).what))
+                progress.advance()
+
+    def _save_connection(self, named: NamedConnection) -> None:
+        for connection in record_connection(self.recorded, named, self.cancel):
+            if connection.key not in self.connections or connection.packets.probe:
+                self.connections[connection.key] = connection
 
     def _save_ovn_version(self) -> None:
         self.recorded.run(self.recorded.leader("nb").pod, ("ovn-nbctl", "--version"), cancel=self.cancel)

@@ -3,18 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.recorded import RecordedCapture
 from ko_tui.backend.commands.follow.model import CapturePoint, Gap, PathCapture
 from ko_tui.backend.commands.follow.query import follow_result, point_counts
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.paths.trace.connection_check import went_to
 from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.recorded import as_recorded
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.escaping import utc_time
+
+
+class Captured(NamedTuple):
+    """The result of finished captures, and the verdict on their loss."""
+
+    record: RecordedCapture
+    loss: Finding | None
 
 
 def with_counts(result: TraceResult, paths: Sequence[PathCapture]) -> TraceResult:
@@ -23,24 +35,53 @@ def with_counts(result: TraceResult, paths: Sequence[PathCapture]) -> TraceResul
     return replace(result, counts=point_counts(path))
 
 
-def with_captures(result: TraceResult, paths: Sequence[PathCapture]) -> TraceResult:
-    """Return a trace with the counts of finished captures, and with their verdict where they show more."""
-    result = with_counts(
-        replace(result, packet_diagnosis=result.packet_diagnosis.without_notes({"follow"})), paths
-    )
+def captured(
+    result: TraceResult, paths: Sequence[PathCapture], *, has_failed: bool | None = None
+) -> Captured:
+    """Return what finished captures show. ``has_failed`` is the result of a probe that has sent the packets."""
     followed = follow_result(paths)
-    if loss := observed_loss(paths, has_failed=followed.ok is False):
-        return result if result.works is False else result.decided_by(loss)
-    if (
-        followed.outcome is Outcome.DELIVERED and result.works is not False
-    ):  # older connections may outlast a fault
-        result = result.decided_by(
-            verdict_finding("delivered", Verdict.DELIVERED, tr("Packets and replies arrive."))
+    loss = observed_loss(paths, has_failed=followed.ok is False if has_failed is None else has_failed)
+    at = utc_time(cluster_now(result.model.cluster))
+    record = RecordedCapture(at, tuple(with_counts(result, paths).counts))
+    if loss:
+        is_outside = loss.facts["last_seen"]["kind"] == "outside"
+        return Captured(
+            replace(record, loss=loss.title, place=loss.facts["place"], ends_outside=is_outside), loss
         )
     notes = [join(": ", filter(None, (finding.title, finding.evidence))) for finding in followed.findings]
     if not any(path.sent for path in paths):
         notes.append(tr("No packets were seen. Start the connection, or try it with --probe."))
-    return result.with_later_notes(*(warning_note("follow", note) for note in (*notes, *paths[0].notes)))
+    is_delivered = followed.outcome is Outcome.DELIVERED
+    return Captured(replace(record, is_delivered=is_delivered, notes=(*notes, *paths[0].notes)), None)
+
+
+def replayed_capture(record: RecordedCapture) -> Captured:
+    """Return the captures of a snapshot. Its loss has no advice, since anyone may have written the file."""
+    loss = verdict_finding("recorded.loss", Verdict.DROPPED, record.loss, place=record.place)
+    return Captured(record, loss if record.loss else None)
+
+
+def with_recorded_capture(result: TraceResult, record: RecordedCapture) -> TraceResult:
+    """Return :func:`with_captures` for those of a snapshot."""
+    return with_captures(as_recorded(result, record.at), replayed_capture(record))
+
+
+def with_captures(result: TraceResult, capture: Captured) -> TraceResult:
+    """Return a trace with the counts of finished captures, and with their verdict where they show more."""
+    record, loss = capture
+    result = replace(
+        result,
+        packet_diagnosis=result.packet_diagnosis.without_notes({"follow"}),
+        counts=record.points,
+        packets=replace(result.packets, capture=record),
+    )
+    if loss:
+        return result if result.works is False else result.decided_by(loss)
+    if record.is_delivered and result.works is not False:  # older connections may outlast a fault
+        result = result.decided_by(
+            verdict_finding("delivered", Verdict.DELIVERED, tr("Packets and replies arrive."))
+        )
+    return result.with_later_notes(*(warning_note("follow", note) for note in record.notes))
 
 
 def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding | None:

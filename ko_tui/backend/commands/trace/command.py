@@ -33,6 +33,7 @@ from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan, prepare_trace
+from ko_tui.backend.paths.trace.recorded import checked_replay, has_whole_path, recorded_connection
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_other
 from ko_tui.backend.paths.trace.sender_port import (
     LostAtGatewayError,
@@ -109,10 +110,12 @@ def with_round_trip(
 
     def complete(trace: TraceResult) -> TraceResult:
         trace = with_return_path(cluster, trace, cancel=cancel)
-        if cluster.live and not ovn_only:
+        if not ovn_only and has_whole_path(cluster, trace.plan):
             from ko_tui.backend.paths.connection.verdict import with_whole_connection  # loads many parsers
 
+            recording = recorded_connection(cluster, trace.plan)
             trace = with_whole_connection(cluster, trace)
+            trace = checked_replay(trace, recording) if recording else trace
         return trace if trace.flows.steps else with_address_resolution(cluster, trace)
 
     result = with_name_lookup(cluster, complete(result), complete, frontend)
@@ -183,9 +186,9 @@ def _with_options(
         for part in result.parts:
             _name_objects(cluster, part, cancel, frontend)
     if query.ovs:
-        from ko_tui.backend.paths.trace.ofproto import trace_datapath  # loads the parsers of OpenFlow
+        from ko_tui.backend.paths.trace.ofproto import trace_requested_datapath  # loads many parsers
 
-        result = with_openflow(result, trace_datapath(cluster, result, cancel=cancel))
+        result = with_openflow(result, trace_requested_datapath(cluster, result, cancel))
     return _probed(cluster, result, cancel, frontend) if query.probe else result
 
 

@@ -77,10 +77,15 @@ def _trace_lookup(
     cluster: Cluster, client: Endpoint, complete: Callable[[TraceResult], TraceResult]
 ) -> TraceResult | None:
     """Return the trace to the first name server of a pod; None if it has those of its node. Raises KoError."""
+    request = lookup_request(client)
+    return complete(trace_whole_path(cluster, make_plan(cluster, request))) if request else None
+
+
+def lookup_request(client: Endpoint) -> TraceRequest | None:
+    """Return the query to the first name server of a pod; None if it has those of its node."""
     if client.kind not in ("pod", "attachment") or client.host_network:
         return None
     server = DNS_SERVICE if client.resolver in ("", CLUSTER_DNS) else client.resolver
     if server != DNS_SERVICE and not is_address(server):
         return None
-    plan = make_plan(cluster, TraceRequest(client.pod_key, server, Protocol.UDP, 53, engine="local"))
-    return complete(trace_whole_path(cluster, plan))
+    return TraceRequest(client.pod_key, server, Protocol.UDP, 53, engine="local")

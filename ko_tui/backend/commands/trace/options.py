@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Annotated, ClassVar, Literal
 
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.commands.query import ClusterOption, Live, Need, Probe, Query, connection_argument, option
+from ko_tui.backend.commands.query import ClusterOption, Need, Probe, Query, connection_argument, option
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.paths.trace.request import (
     GRAMMAR,
@@ -111,9 +111,12 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     def streams(self) -> bool:
         return bool(self.batch)
 
+    @property
+    def observes_changes(self) -> bool:
+        return self.streams or self.probe
+
     def needs(self) -> Iterator[Need]:
         if self.probe:
-            yield Live("trace --probe")
             yield Probe(tr("trace --probe sends packets"))
 
     def validate(self, options: SessionOptions) -> None:

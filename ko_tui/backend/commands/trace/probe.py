@@ -9,31 +9,37 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.probe import MAX_COUNT
+from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
 from ko_tui.backend.commands.follow.model import ENOUGH
-from ko_tui.backend.commands.follow.packets import follow
-from ko_tui.backend.commands.trace.attempts import TIMED_OUT, Prober, Response, describe_error
-from ko_tui.backend.commands.trace.captures import observed_loss, with_counts
-from ko_tui.backend.commands.trace.resolver import look_up
+from ko_tui.backend.commands.trace.attempts import describe_error
+from ko_tui.backend.commands.trace.captures import (
+    Captured,
+    captured,
+    with_captures,
+    with_recorded_capture,
+)
+from ko_tui.backend.commands.trace.probe_sources import LiveProbe, ProbeSource
 from ko_tui.backend.model.facts.iptables import read_iptables
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.finding import Finding, quiet
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.connection.hosts import stack_of
 from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, UNCONFIRMED
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.real_packets import Attempt
+from ko_tui.backend.paths.trace.recorded import as_recorded, packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import PathStep, StepKind
-from ko_tui.ovn.packet import Protocol, split_port
+from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 ATTEMPTS_PER_ENDPOINT = 6  # an endpoint is then missed in less than 1 of 400 probes
 _PROXY_ACCEPTED = N_("A proxy, such as a sidecar, accepted the probe. Its own connection was not tested.")
 _RAN_AS_ROOT = N_("The probe ran as root, but rules in the source depend on the user.")
+_NOT_CAPTURED = N_("The packets could not be captured: {why}")
 _ON_OWNER = regex(r"-m (owner|cgroup)|\b(skuid|skgid|cgroupv2|uidrange)\b")
 OnFailure = Callable[[TraceResult], None]
 """Gets the result of a failed attempt, before that is repeated under captures."""
@@ -52,14 +58,54 @@ def with_probe(cluster: Cluster, result: TraceResult, cancel: Cancel, on_failure
             tr("A probe cannot send this packet: {line}", line=plan.request.line()),
             tr("Use TCP, UDP or ICMP, without an endpoint or other fields of the packet."),
         )
+    if not cluster.live:
+        return _replayed(result, recorded_packets(cluster, plan))
     try:
-        prober = Prober(cluster, plan.client, cancel)
-        lookup = look_up(cluster, plan, prober) if plan.request.hostname else None
-        probed = _Probe(cluster, result, prober, cancel, on_failure).run()
+        return _probed(result, LiveProbe(cluster, plan, cancel), on_failure)
     except KoError as failure:
         error = UnreadError.of(failure, N_("probe"))
         title = tr("The probe did not run. {why}", why=error.what)
         return _unless_lost(result, verdict_finding("probe.not_run", Verdict.UNKNOWN, title, error.advice))
+
+
+def with_counted_probe(cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceResult:
+    """Return :func:`with_probe` with the counts of its packets, even if the verdict needs none."""
+    probed = with_probe(cluster, result, cancel, quiet)
+    if probed.packets.probe is None or probed.packets.capture:
+        return probed
+    count = _repeat_count(len(probed.packets.probe.responses))
+    try:
+        source = LiveProbe(cluster, result.plan, cancel)
+        capture = captured(result, source.follow(result, count))
+    except KoError as failure:
+        why = UnreadError.of(failure, N_("probe")).what
+        return probed.with_later_notes(warning_note("probe.not_counted", tr(_NOT_CAPTURED, why=why)))
+    return with_captures(probed, capture)
+
+
+def _repeat_count(first_count: int) -> int:
+    return min(max(ENOUGH + 2, 2 * first_count), MAX_COUNT)
+
+
+def _replayed(result: TraceResult, packets: RecordedPackets) -> TraceResult:
+    """Return a trace with what a snapshot has tried and counted for it. Raises UsageError if it has neither."""
+    probe = packets.probe
+    capture = packets.capture
+    if probe is None:
+        if capture is None or result.plan.request.hostname:
+            raise packets_not_recorded(result.plan)
+        return with_recorded_capture(result, capture)
+    result = _probed(as_recorded(result, probe.at), ProbeSource(result.plan, probe), quiet)
+    if capture is None or capture == probe.capture:
+        return result
+    return with_recorded_capture(result, capture) if capture.loss else replace(result, counts=capture.points)
+
+
+def _probed(result: TraceResult, source: ProbeSource, on_failure: OnFailure) -> TraceResult:
+    lookup = source.look_up() if result.plan.request.hostname else None
+    probed = _Probe(result, source, on_failure).run()
+    record = replace(source.record, has_failed=probed.works is False)
+    probed = replace(probed, packets=RecordedPackets(record, record.capture))
     return _with_lookup(probed, lookup) if lookup else probed
 
 
@@ -81,32 +127,25 @@ def _with_lookup(result: TraceResult, lookup: Finding) -> TraceResult:
 class _Probe:
     """The attempts for one trace. The methods raise KoError."""
 
-    def __init__(
-        self, cluster: Cluster, result: TraceResult, prober: Prober, cancel: Cancel, on_failure: OnFailure
-    ) -> None:
-        self._cluster = cluster
+    def __init__(self, result: TraceResult, source: ProbeSource, on_failure: OnFailure) -> None:
         self._result = result
-        self._prober = prober
-        self._cancel = cancel
+        self._source = source
         self._on_failure = on_failure
-        self._address, port = split_port(result.plan.dialled)
-        self._port = int(port or 0)
-        protocol = result.plan.packet.protocol
-        self._protocol = "a" if (protocol, self._port) == (Protocol.UDP, 53) else str(protocol)
-        self._responses: list[Response] = []
         self._limits: list[str] = []
 
     def run(self) -> TraceResult:
-        self._send(self._first_count())
+        self._source.send(self._first_count())
         result = self._judge()
-        times = [response.milliseconds for response in self._responses if not response.error]
+        times = [response.milliseconds for response in self._source.responses if not response.error]
         error = "".join(self._errors[:1])
-        attempt = Attempt(len(self._responses), len(times), min(times, default=None), error, self._limits)
+        attempt = Attempt(
+            len(self._source.responses), len(times), min(times, default=None), error, self._limits
+        )
         is_only_evidence = result.works is False and _confirmed(self._result).works is not False
         place = result.diagnosis.deciding.facts.get("place", "") if is_only_evidence else ""
         step = PathStep("probe", place, self._summary(), "drop" if is_only_evidence else "plain")
         before, after = (
-            [other for other in steps if other.part != "wire" or self._is_silent]
+            [other for other in steps if other.part != "wire" or self._source.is_silent]
             for steps in (result.flows.steps_before, result.flows.steps_after)
         )
         flows = replace(result.flows, steps_before=before, steps_after=[*after, step])
@@ -119,28 +158,24 @@ class _Probe:
         count = min(endpoints * ATTEMPTS_PER_ENDPOINT, MAX_COUNT) if endpoints > 1 else 1
         return max(count, ENOUGH) if self._result.whole.verdict is Verdict.PARTLY else count
 
-    def _send(self, count: int) -> None:
-        self._responses += self._prober.send(self._protocol, self._address, self._port, count)
-
     @property
     def _errors(self) -> Sequence[str]:
-        return [response.error for response in self._responses if response.error]
-
-    @property
-    def _is_silent(self) -> bool:
-        """Whether only replies to empty datagrams are missing, which most servers ignore."""
-        return self._protocol == "udp" and all(response.error == TIMED_OUT for response in self._responses)
+        return [response.error for response in self._source.responses if response.error]
 
     def _summary(self) -> str:
         errors = self._errors
-        count = len(self._responses)
+        count = len(self._source.responses)
         if len(errors) == count:
             return describe_error(errors[0])
         if errors:
             why = describe_error(errors[0])
             return tr("{failed} of {count} attempts failed: {why}", failed=len(errors), count=count, why=why)
-        template = N_("connected in {time} ms") if self._protocol == "tcp" else N_("reply in {time} ms")
-        text = tr(template, time=max(1, round(min(response.milliseconds for response in self._responses))))
+        template = (
+            N_("connected in {time} ms") if self._source.protocol == "tcp" else N_("reply in {time} ms")
+        )
+        text = tr(
+            template, time=max(1, round(min(response.milliseconds for response in self._source.responses)))
+        )
         return text if count == 1 else tr("{text} (best of {count})", text=text, count=count)
 
     def _judge(self) -> TraceResult:
@@ -179,10 +214,10 @@ class _Probe:
     def _has_met_proxy(self) -> bool:
         result = self._result
         client = result.plan.client
-        targets = (self._address, *(split_port(endpoint)[0] for endpoint in result.service_endpoints))
+        targets = (self._source.address, *(split_port(endpoint)[0] for endpoint in result.service_endpoints))
         may_be_local = client.kind == "node" or not set(targets).isdisjoint(client.ips)
-        may_be_local |= ip_address(self._address).is_loopback
-        is_local = any(response.result == "local" for response in self._responses)
+        may_be_local |= ip_address(self._source.address).is_loopback
+        is_local = any(response.result == "local" for response in self._source.responses)
         return (is_local and not may_be_local) or any(step.part == "proxy" for step in result.flows.steps)
 
     def _depends_on_user(self) -> bool:
@@ -204,8 +239,10 @@ class _Probe:
         own = [choice.address for choice in self._result.choices if choice.is_sender]  # conntrack omits it
         if len(endpoints) < 2:
             return ()
-        by_port = read_or(None, tracked_endpoints, self._cluster, self._result.plan) or {}
-        hit = {by_port.get(response.source_port) for response in self._responses}.intersection(endpoints)
+        by_port = self._source.endpoints()
+        hit = {by_port.get(response.source_port) for response in self._source.responses}.intersection(
+            endpoints
+        )
         if not hit:
             self._limits.append(
                 tr("The probe may not have reached all {count} endpoints.", count=len(endpoints))
@@ -217,34 +254,31 @@ class _Probe:
         return [endpoint for endpoint in endpoints if endpoint not in hit]
 
     def _after_failure(self) -> TraceResult:
-        result = self._result if self._is_silent else _confirmed(self._result)
+        result = self._result if self._source.is_silent else _confirmed(self._result)
         if result.works is False:
             return result
-        result, loss = self._capture(result)
-        if self._is_silent and (loss is None or loss.facts["last_seen"]["kind"] == "outside"):
+        record, loss = self._capture(result) or (None, None)
+        result = replace(result, counts=record.points) if record else result
+        if self._source.is_silent and (loss is None or (record and record.ends_outside)):
             self._limits.append(
                 tr("UDP was silent, which proves nothing: most servers ignore an empty datagram.")
             )
             return result
-        verdict = Verdict.DROPPED if len(self._errors) == len(self._responses) else Verdict.PARTLY
+        verdict = Verdict.DROPPED if len(self._errors) == len(self._source.responses) else Verdict.PARTLY
         loss = loss or verdict_finding("probe.failed", verdict, tr("The cause was not found."))
         title = join(" ", (tr("{text}.", text=self._summary()), loss.title))
         return _overruled(result, replace(loss, title=title, verdict=verdict))
 
-    def _capture(self, result: TraceResult) -> tuple[TraceResult, Finding | None]:
-        """Repeat the attempt under captures. Return the trace with their counts, and the loss that they show."""
+    def _capture(self, result: TraceResult) -> Captured | None:
+        """Repeat the attempt under captures. Return None if they fail or are cancelled."""
         title = tr("{why}; repeating the attempt under packet captures", why=self._summary())
-        verdict = Verdict.UNKNOWN if self._is_silent else Verdict.DROPPED
+        verdict = Verdict.UNKNOWN if self._source.is_silent else Verdict.DROPPED
         self._on_failure(result.decided_by(verdict_finding("probe.failed", verdict, title)))
-        count = min(max(ENOUGH + 2, 2 * len(self._responses)), MAX_COUNT)
         try:
-            paths = follow(self._cluster, result, connect=lambda: self._send(count), cancel=self._cancel)
+            return self._source.capture(result, _repeat_count(len(self._source.responses)))
         except KoError as failure:
-            self._limits.append(tr("The packets could not be captured: {why}", why=failure.what))
-            return result, None
-        if self._cancel.cancelled:
-            return result, None
-        return with_counts(result, paths), observed_loss(paths, has_failed=not self._is_silent)
+            self._limits.append(tr(_NOT_CAPTURED, why=failure.what))
+            return None
 
 
 def _overruled(result: TraceResult, verdict: Finding) -> TraceResult:

@@ -86,6 +86,7 @@ def _origin(result: TraceResult, info: SourceInfo | None, taken_at: float) -> Tr
         duration_ms=round(result.duration_ms, 1),
         datapath=result.plan.packet.datapath,
         microflow=result.plan.packet.microflow(),
+        recorded_at=result.recorded_at or UNSET,
     )
 
 

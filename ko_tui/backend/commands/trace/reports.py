@@ -11,9 +11,10 @@ from ko_tui.backend.commands.query import Result
 from ko_tui.backend.model.finding import Finding
 
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
+    from ko_tui.backend.access.recorded import PointCounts
     from ko_tui.backend.model.outcome import Outcome
     from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
-    from ko_tui.backend.paths.trace.real_packets import Attempt, PointCounts
+    from ko_tui.backend.paths.trace.real_packets import Attempt
     from ko_tui.backend.paths.trace.replay import WhyNot
     from ko_tui.ovn.explain.model import ExplainedTrace, PathStep
     from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
@@ -34,7 +35,10 @@ class CommandRecord(Struct, frozen=True):
 
 
 class TraceOrigin(Struct, frozen=True):
-    """What was traced, where, when (``at``, in UTC) and by which engine. ``saved_at`` is the time of a snapshot."""
+    """What was traced, where, when (``at``, in UTC) and by which engine. ``saved_at`` is the time of a snapshot.
+
+    ``recorded_at`` is set if that has the whole path of this connection.
+    """
 
     line: str
     cluster: str
@@ -44,6 +48,7 @@ class TraceOrigin(Struct, frozen=True):
     duration_ms: float
     datapath: str
     microflow: str
+    recorded_at: str | UnsetType = UNSET
 
 
 class ContinuationRecord(Struct, frozen=True):

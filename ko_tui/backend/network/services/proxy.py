@@ -17,7 +17,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_port, service_endpoint
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
-from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError
+from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError, NotInSnapshotError
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.names.lookup import find_endpoint, known_port, node_with_address, service_ports
@@ -64,11 +64,15 @@ def service_proxy(cluster: Cluster) -> ServiceProxy | None:
 
 @object_fact
 def installed_proxy(cluster: Cluster) -> ServiceProxy:
-    """Return the proxy that has a DaemonSet. Cilium comes first, since it gets the packets before kube-proxy does."""
+    """Return the proxy that has a DaemonSet. Cilium comes first, since it gets the packets before kube-proxy does.
+
+    Raises ClusterError.
+    """
     selector = f"k8s-app in ({ServiceProxy.CILIUM},{ServiceProxy.KUBE_PROXY})"
-    apps = {
-        item.labels["k8s-app"] for item in read_or((), cluster.objects, DAEMONSETS, label_selector=selector)
-    }
+    try:
+        apps = {item.labels["k8s-app"] for item in cluster.all_objects(DAEMONSETS, label_selector=selector)}
+    except NotInSnapshotError:  # only OVN's answer is given then
+        return ServiceProxy.OTHER
     return next((proxy for proxy in ServiceProxy if proxy in apps), ServiceProxy.OTHER)
 
 

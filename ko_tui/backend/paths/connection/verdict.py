@@ -39,6 +39,7 @@ from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.diagnosis.subject_rules import check_path, packet_path
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.recorded import checked_replay, has_whole_path, recorded_connection
 from ko_tui.backend.paths.trace.service import endpoints_headline
 from ko_tui.backend.paths.trace.whole import trace_whole_path, with_return_path
 from ko_tui.i18n import tr
@@ -51,7 +52,9 @@ MAX_ENDPOINTS = 20  # that are followed to their sockets; those on one node shar
 def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
     """Return whether kernels can be read, and the packet is the usual first one of a connection."""
     packet = plan.packet
-    if not cluster.live or cluster.options.mode == STRICT or packet.protocol not in IP_PROTOCOLS:
+    if not cluster.live:
+        return has_whole_path(cluster, plan)
+    if cluster.options.mode == STRICT or packet.protocol not in IP_PROTOCOLS:
         return False
     if ip_address(packet.ip_dst).is_multicast or packet.eth_dst == BROADCAST:
         return False
@@ -148,7 +151,9 @@ def trace_without_pingers(cluster: Cluster, plan: TracePlan) -> TraceResult:
     cancel = current_cancel()
     with using_model(model):
         result = trace_whole_path(cluster, plan, cancel=cancel)
-        return with_whole_connection(cluster, with_return_path(cluster, result, cancel=cancel))
+        result = with_whole_connection(cluster, with_return_path(cluster, result, cancel=cancel))
+    recording = recorded_connection(cluster, plan)
+    return checked_replay(result, recording) if recording and result.works is False else result
 
 
 def _walk_endpoints(predicted: TraceResult) -> list[Walk]:

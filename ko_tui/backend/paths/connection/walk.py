@@ -5,8 +5,11 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.facts.ports import nic_of_port
 from ko_tui.backend.model.names.lookup import node_with_address, owner_of_address
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.expectations import check_exit, check_translated
@@ -17,6 +20,7 @@ from ko_tui.backend.paths.connection.record import LeavesCluster, PathEnds, Path
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
 from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route
@@ -59,14 +63,19 @@ class Walk:
             with noting(tr(faults.AFTER_SYN), is_after_syn=True):
                 self._hosts.pass_ack()
                 self.legs.pass_ack()
-        if not self.record.finding and installed_proxy(self._model.cluster) is ServiceProxy.CILIUM:
-            self.record.add(
-                "firewall",
-                self._plan.source.display_key,
-                tr("the eBPF maps of Cilium were not read"),
-                "unread",
-            )
+        if not self.record.finding:
+            self._note_cilium()
         return self
+
+    def _note_cilium(self) -> None:
+        """Leave the verdict open if Cilium is installed, or may be."""
+        place = self._plan.source.display_key
+        try:
+            if installed_proxy(self._model.cluster) is ServiceProxy.CILIUM:
+                self.record.add("firewall", place, tr("the eBPF maps of Cilium were not read"), "unread")
+        except KoError as error:
+            why = UnreadError.of(error, "DaemonSet").what
+            self.record.add("firewall", place, tr("not checked for Cilium: {why}", why=why), "unread")
 
     def _start(self, client: Host) -> tuple[Host, Routed]:
         source = self._plan.source
@@ -101,8 +110,16 @@ class Walk:
     def _is_in_cluster(self, packet: KernelPacket) -> bool:
         end = self._plan.client if packet.is_reply else self._plan.destination
         if end.kind == "service" and packet.destination not in (*end.ips, *end.outside):
-            return owner_of_address(self._model.cluster, packet.destination) is not None
+            return self._is_of_pod(packet.destination)
         return end.kind != "address"
+
+    def _is_of_pod(self, address: str) -> bool:
+        """Return whether a pod has an address. Raises ClusterError, where ``owner_of_address`` only finds none."""
+        cluster = self._model.cluster
+        if owner_of_address(cluster, address):
+            return True
+        pods = map(Pod, cluster.all_objects(PODS, field_selector=f"status.podIP={address}"))
+        return any(pod.is_running and not pod.host_network for pod in pods)
 
     def _carry(self, host: Host, routed: Routed) -> tuple[Host, KernelPacket]:
         """Return the host that keeps a packet, and the packet there."""

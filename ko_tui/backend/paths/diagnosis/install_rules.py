@@ -7,6 +7,7 @@ from ko_tui.backend.model.facts.ports import known_receiver
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.diagnosis.kernel_rules import sender_selects_nic
@@ -127,6 +128,6 @@ def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def _cilium_note(model: Model) -> Finding | None:
-    if installed_proxy(model.cluster) is not ServiceProxy.CILIUM:
+    if read_or(None, installed_proxy, model.cluster) is not ServiceProxy.CILIUM:
         return None
     return info_note("cilium_policies", text_for("proxy.cilium_policies"))

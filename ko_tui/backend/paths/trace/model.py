@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.recorded import PointCounts, RecordedPackets
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.services import load_balancer_backends
@@ -32,7 +33,7 @@ from ko_tui.backend.paths.diagnosis.model import (
 from ko_tui.backend.paths.diagnosis.rules import diagnose, logical_flows
 from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS, Observations, TracedPacket
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
-from ko_tui.backend.paths.trace.real_packets import Attempt, PointCounts
+from ko_tui.backend.paths.trace.real_packets import Attempt
 from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, join, tr
@@ -172,6 +173,8 @@ class TraceResult(Struct, frozen=True, dict=True):
     )
     attempt: Attempt | None = None
     counts: Sequence[PointCounts] = ()  # of real packets, in the order of the request
+    packets: RecordedPackets = RecordedPackets()  # for a snapshot
+    recorded_at: str = ""  # if it is replayed from a snapshot
 
     @classmethod
     def diagnosed(

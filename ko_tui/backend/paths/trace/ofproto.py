@@ -35,6 +35,7 @@ from ko_tui.backend.paths.trace.ofproto_passes import (
     read_lookups,
     tunnelled_copies,
 )
+from ko_tui.backend.paths.trace.recorded import HOW_TO_RECORD, has_whole_path
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
@@ -64,6 +65,16 @@ class NoTraceInTime(NoDatapathTrace):
     """The ovs-vswitchd of a node does not respond."""
 
 
+def trace_requested_datapath(cluster: Cluster, result: TraceResult, cancel: Cancel) -> DatapathTrace:
+    """Return :func:`trace_datapath`. Raises NoDatapathTrace for a connection that a snapshot has not recorded."""
+    if not has_whole_path(cluster, result.plan):
+        raise NoDatapathTrace(
+            tr("ofproto/trace needs a live cluster, or a recording of this connection."),
+            tr(HOW_TO_RECORD, line=result.plan.request.line(), options=""),
+        )
+    return trace_datapath(cluster, result, cancel=cancel)
+
+
 def trace_datapath(
     cluster: Cluster,
     result: TraceResult,
@@ -74,13 +85,9 @@ def trace_datapath(
 ) -> DatapathTrace:
     """Trace the packet of a logical trace through the nodes' OpenFlow, and compare both traces.
 
-    ``seconds`` is the timeout for each node. Raises NoTraceInTime if the first node does not respond, NoDatapathTrace
-    on a saved cluster, and other ClusterErrors.
+    ``seconds`` is the timeout for each node. Raises NoTraceInTime if the first node does not respond, and other
+    ClusterErrors.
     """
-    if not cluster.live:
-        raise NoDatapathTrace(
-            tr("ofproto/trace needs a live cluster, but this is a snapshot."), tr("Open the live cluster.")
-        )
     source = result.plan.source
     node = source.name if source.kind == "node" else source.node
     if not node:

@@ -18,14 +18,3 @@ class Attempt(Struct, frozen=True):
     milliseconds: float | None = None  # of the fastest
     error: str = ""
     limits: Sequence[str] = ()
-
-
-class PointCounts(Struct, frozen=True):
-    """The packets at one point of a path. The counts are None if its node could not be watched."""
-
-    kind: str
-    node: str
-    name: str | None
-    interface: str | None
-    requests: int | None
-    replies: int | None

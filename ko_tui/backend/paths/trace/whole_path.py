@@ -16,9 +16,9 @@ from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.ovn.verdict import Verdict
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.recorded import PointCounts
     from ko_tui.backend.paths.trace.model import TraceResult
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
-    from ko_tui.backend.paths.trace.real_packets import PointCounts
 
 
 class WholePath(Struct, frozen=True, dict=True):

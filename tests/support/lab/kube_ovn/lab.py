@@ -153,9 +153,11 @@ class ControllerLab:
             key = object_key(self.client.create(as_applied(item)))
             self._wait(lambda key=key: _is_ready(self.objects.get(key), key), key)
 
-    def listen(self, pod: str, port: int, protocol: Literal["TCP", "UDP"] = "TCP") -> None:
-        """Serve a port in a pod (``namespace/name``), as is done for its container ports."""
-        self._containers.servers.add(Listener(pod, protocol, port))
+    def listen(
+        self, pod: str, port: int, protocol: Literal["TCP", "UDP"] = "TCP", address: str = "::"
+    ) -> None:
+        """Serve a port in a pod (``namespace/name``) or on a node, as is done for container ports."""
+        self._containers.servers.add(Listener(pod, protocol, port, address))
 
     def settle(self, quiet: float = QUIET, limit: float = 60) -> bool:
         """Wait until rows, objects and log are quiet, and the nodes have their flows. Return False after ``limit``.

@@ -14,6 +14,7 @@ from typing import IO, BinaryIO, NamedTuple, cast
 import msgspec
 from msgspec.structs import replace
 
+from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
 from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.progress import check_cancelled, counted
@@ -31,6 +32,7 @@ from ko_tui.backend.access.snapshot.archive import (
     write_archive,
 )
 from ko_tui.backend.access.source import CRDS, EVENTS
+from ko_tui.backend.commands.snapshot.redaction.connections import redact_connection
 from ko_tui.backend.commands.snapshot.redaction.databases import redact_database
 from ko_tui.backend.commands.snapshot.redaction.objects import (
     DEFAULT_SERVICE_RANGE,
@@ -134,6 +136,7 @@ class _Copier:
 
     def _survey_manifest(self) -> None:
         self._redactor.survey(DEFAULT_SERVICE_RANGE)
+        self._redactor.survey(msgspec.json.encode(self._archive.manifest.connections).decode())
         for run in self._runs:
             if "cluster/status" in run.argv:
                 self._redactor.words.keep(raft_ids(self._archive.read(run.out).decode(errors="replace")))
@@ -189,12 +192,13 @@ class _Copier:
             namespace=text(original.namespace),
             redacted=True,
             has_altered_match=self._redactor.has_altered_match,
+            connections=tuple(redact_connection(self._redactor, item) for item in original.connections),
         )
         return self._writer.finish(manifest)
 
     def _redact_run(self, run: SavedRun) -> SavedRun:
         text = self._redactor.text
-        argv = tuple(map(text, run.argv))
+        argv = tuple(word if word in LIST_NFT_TABLES else text(word) for word in run.argv)
         return replace(
             run, namespace=text(run.namespace), pod=text(run.pod), container=text(run.container), argv=argv
         )

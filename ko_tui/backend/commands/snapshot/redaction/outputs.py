@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
 from ko_tui.backend.access.snapshot.archive import LOGS
 from ko_tui.backend.commands.snapshot.redaction.databases import (
     QUOTED,
@@ -15,6 +16,7 @@ from ko_tui.backend.commands.snapshot.redaction.databases import (
     redact_setting,
 )
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
+from ko_tui.ovn.linux.netlink import with_only_names
 from ko_tui.util.regex import any_of, named_groups, regex
 
 LineRedactor = Callable[[TextRedactor, str], str]
@@ -22,6 +24,7 @@ LineRedactor = Callable[[TextRedactor, str], str]
 _ATOM = rf'{QUOTED}|[^\s",={{}}]+'
 _SETTING = regex(rf"({_ATOM})=({_ATOM})")
 _SETTINGS_LINE = regex(rf"( *(?:{any_of(*SETTINGS_COLUMNS)} *: )?)\{{(.*)\}}")
+_FIREWALL_TOOL = regex(r"ip6?tables\S*-save|nft|ipset")
 _RAFT_ID = regex(r"\b([0-9a-f]{4}) \(|ID: \w+ \(([0-9a-f]{8})-|(?:->|<-|: )([0-9a-f]{4})\b")
 
 _NUMBER = r"(?:0x[0-9a-f]+|0)"
@@ -51,15 +54,24 @@ def raft_ids(status: str) -> list[str]:
 
 def line_redactor(argv: Sequence[str]) -> LineRedactor:
     """Return the function that redacts a line of a command's output, without its line break."""
-    if is_log(argv):
+    if is_log(argv) or any(map(_FIREWALL_TOOL.fullmatch, argv)):  # a number in a comment is not a counter
         return TextRedactor.text
-    if "ovs-ofctl" in argv:
+    if LIST_NFT_TABLES[-1] in argv:
+        return _redact_nft_tables
+    if "ovs-ofctl" in argv or "ofproto/trace" in argv:
         return _redact_openflow
     return _redact_vsctl if "ovs-vsctl" in argv else _redact_status
 
 
 def _redact_status(redactor: TextRedactor, line: str) -> str:
     return redactor.text(line, has_counters=True)
+
+
+def _redact_nft_tables(redactor: TextRedactor, line: str) -> str:
+    try:
+        return with_only_names(line, redactor.text)
+    except (ValueError, LookupError):
+        return "unreadable"
 
 
 def _redact_vsctl(redactor: TextRedactor, line: str) -> str:

@@ -1,0 +1,95 @@
+"""What a snapshot holds for a connection, besides the output of its commands.
+
+Real packets cannot be read again, and their payload is private. So only their results and counts are kept.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from msgspec import Meta, Struct
+
+_Time = Annotated[str, Meta(pattern=r"^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:]{8}Z\Z")]
+_Port = Annotated[int, Meta(ge=0, le=0xFFFF)]
+_Count = Annotated[int, Meta(ge=0, le=1 << 32)]
+
+
+class PointCounts(Struct, frozen=True):
+    """The packets at one point of a path. The counts are None if its node could not be watched."""
+
+    kind: str
+    node: str
+    name: str | None
+    interface: str | None
+    requests: _Count | None
+    replies: _Count | None
+
+
+class RecordedCapture(Struct, frozen=True):
+    """The counts along a path. ``loss`` is a sentence on packets that end at ``place``, or ""."""
+
+    at: _Time
+    points: tuple[PointCounts, ...]
+    is_delivered: bool = False
+    loss: str = ""
+    place: str = ""
+    ends_outside: bool = False
+    notes: tuple[str, ...] = ()
+
+
+class RecordedResponse(Struct, frozen=True):
+    """How one attempt ended; see ``guard/probe.py``."""
+
+    result: Annotated[str, Meta(pattern=r"^(ok|local|E[A-Z]{1,20})\Z")]
+    milliseconds: Annotated[float, Meta(ge=0, le=1e6)]
+    source_port: _Port
+
+
+class RecordedLookup(Struct, frozen=True):
+    """The DNS lookup of a probe. ``text`` is a sentence."""
+
+    hostname: str
+    works: bool | None
+    text: str
+
+
+class RecordedProbe(Struct, frozen=True):
+    """The attempts of a probe, and those that were ``repeated`` under a ``capture``."""
+
+    at: _Time
+    responses: Annotated[tuple[RecordedResponse, ...], Meta(min_length=1)]
+    repeated: tuple[RecordedResponse, ...] = ()
+    capture: RecordedCapture | None = None
+    endpoints: dict[_Port, str] = {}  # by source port, from conntrack
+    lookup: RecordedLookup | None = None
+    has_failed: bool = False
+
+
+class RecordedPackets(Struct, frozen=True):
+    """What was tried and counted for a connection."""
+
+    probe: RecordedProbe | None = None
+    capture: RecordedCapture | None = None
+
+    @property
+    def show_failure(self) -> bool:
+        return bool((self.probe and self.probe.has_failed) or (self.capture and self.capture.loss))
+
+
+class ConnectionKey(Struct, frozen=True):
+    """A connection, however its ends were named. ``target`` is the ``ADDRESS[:PORT]`` that the client connects to."""
+
+    client: str
+    target: str
+    protocol: str
+    source_port: _Port = 0
+    backend: str = ""
+
+
+class RecordedConnection(Struct, frozen=True):
+    """A connection whose whole path was read. ``works`` is the result of that, which a replay must reproduce."""
+
+    key: ConnectionKey
+    at: _Time
+    works: bool | None
+    packets: RecordedPackets = RecordedPackets()

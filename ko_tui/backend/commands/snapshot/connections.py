@@ -1,0 +1,84 @@
+"""Record connections for a snapshot. Tracing one on a recording cluster saves all that its replay reads."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import fresh_facts
+from ko_tui.backend.access.recorded import RecordedConnection, RecordedPackets
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.trace.command import with_round_trip
+from ko_tui.backend.commands.trace.name_lookup import lookup_request
+from ko_tui.backend.commands.trace.probe import with_counted_probe
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.connection.verdict import MAX_ENDPOINTS, can_read_path, with_whole_connection
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.ofproto import trace_datapath
+from ko_tui.backend.paths.trace.recorded import connection_key
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.service import with_endpoint
+from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path, with_return_path
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+from ko_tui.util.escaping import utc_time
+
+
+class NamedConnection(NamedTuple):
+    """A connection to save, with what has been tried and counted for it."""
+
+    plan: TracePlan
+    packets: RecordedPackets = RecordedPackets()
+
+
+def require_recordable(cluster: Cluster, plan: TracePlan) -> None:
+    """Raise UsageError for a packet that does not open an ordinary connection."""
+    if not can_read_path(cluster, plan):
+        raise UsageError(
+            tr("This packet cannot be recorded: {line}", line=plan.request.line()),
+            tr("Use TCP, UDP or ICMP, without an endpoint or other fields of the packet."),
+        )
+
+
+def tried(cluster: Cluster, plan: TracePlan, cancel: Cancel, frontend: Frontend) -> NamedConnection:
+    """Try a connection, and count its packets. Raises KoError."""
+    with cluster.question():
+        result = with_round_trip(cluster, trace_whole_path(cluster, plan, cancel=cancel), cancel, frontend)
+    with fresh_facts():
+        result = with_counted_probe(cluster, result, cancel)
+    if failure := result.diagnosis.find({"probe.not_run", "probe.not_counted"}):
+        frontend.note(failure.title)
+    return NamedConnection(plan, result.packets)
+
+
+def record_connection(
+    cluster: Cluster, named: NamedConnection, cancel: Cancel
+) -> Iterator[RecordedConnection]:
+    """Yield the recording of a connection, and that of its DNS lookup. Raises KoError."""
+    request = named.plan.request
+    recorded = _record(cluster, request, cancel)
+    is_same = recorded.key == connection_key(named.plan)  # a pod may have been replaced since
+    yield replace(recorded, packets=named.packets) if is_same else recorded
+    if request.hostname and (lookup := lookup_request(named.plan.client)):
+        yield _record(cluster, lookup, cancel)
+
+
+def _record(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> RecordedConnection:
+    at = utc_time(cluster_now(cluster))
+    traced = trace_request(cluster, replace(request, engine="local"), cancel=cancel)
+    result = _read_path(cluster, traced, cancel)
+    if traced.works is False:  # otherwise each endpoint has been read
+        for choice in traced.choices[:MAX_ENDPOINTS]:
+            _read_path(cluster, with_endpoint(cluster, traced, choice.address, cancel=cancel), cancel)
+    return RecordedConnection(connection_key(traced.plan), at, result.works)
+
+
+def _read_path(cluster: Cluster, traced: TraceResult, cancel: Cancel) -> TraceResult:
+    result = with_whole_connection(cluster, with_return_path(cluster, traced, cancel=cancel))
+    read_or(None, trace_datapath, cluster, result, cancel=cancel)
+    return result

@@ -1,0 +1,119 @@
+"""Where a probe gets its facts: from real packets, which it records, or from such a recording."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.recorded import RecordedLookup, RecordedProbe, RecordedResponse
+from ko_tui.backend.access.source import Cancel, NotInSnapshotError
+from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
+from ko_tui.backend.commands.follow.model import PathCapture
+from ko_tui.backend.commands.follow.packets import follow
+from ko_tui.backend.commands.trace.attempts import TIMED_OUT, Prober, Response
+from ko_tui.backend.commands.trace.captures import Captured, captured, replayed_capture
+from ko_tui.backend.commands.trace.name_lookup import DNS_LOOKUP
+from ko_tui.backend.commands.trace.resolver import look_up
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import Protocol, split_port
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.escaping import utc_time
+
+_WORKS: dict[Verdict | None, bool] = {Verdict.DELIVERED: True, Verdict.DROPPED: False}
+_VERDICTS = {True: Verdict.DELIVERED, False: Verdict.DROPPED, None: Verdict.UNKNOWN}
+
+
+class ProbeSource:
+    """Replays a ``record``. ``responses`` are those so far. The methods raise KoError."""
+
+    def __init__(self, plan: TracePlan, record: RecordedProbe) -> None:
+        self.record = record
+        self.responses: list[Response] = []
+        self.address, port = split_port(plan.dialled)
+        self.port = int(port or 0)
+        protocol = plan.packet.protocol
+        self.protocol = "a" if (protocol, self.port) == (Protocol.UDP, 53) else str(protocol)
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether only replies to empty datagrams are missing, which most servers ignore."""
+        return self.protocol == "udp" and all(response.error == TIMED_OUT for response in self.responses)
+
+    def look_up(self) -> Finding | None:
+        """Return the verdict on the DNS lookup of the host name."""
+        lookup = self.record.lookup
+        return verdict_finding(DNS_LOOKUP, _VERDICTS[lookup.works], lookup.text) if lookup else None
+
+    def send(self, count: int) -> None:
+        """Make the first attempts."""
+        self._replay(self.record.responses)
+
+    def endpoints(self) -> Mapping[int, str]:
+        """Return the endpoint of a Service that each source port was sent to."""
+        return self.record.endpoints
+
+    def capture(self, result: TraceResult, count: int) -> Captured | None:
+        """Repeat the attempts under captures. Return None if that is cancelled."""
+        self._replay(self.record.repeated)
+        if self.record.capture is None:
+            raise NotInSnapshotError(tr("This snapshot has no packets of this connection."))
+        return replayed_capture(self.record.capture)
+
+    def _replay(self, responses: Iterable[RecordedResponse]) -> None:
+        self.responses += (
+            Response(item.result, item.milliseconds, item.source_port, b"") for item in responses
+        )
+
+
+class LiveProbe(ProbeSource):
+    """Sends real packets, and keeps their results in ``record``."""
+
+    def __init__(self, cluster: Cluster, plan: TracePlan, cancel: Cancel) -> None:
+        super().__init__(plan, RecordedProbe(utc_time(cluster_now(cluster)), ()))
+        self._cluster = cluster
+        self._plan = plan
+        self._cancel = cancel
+        self._prober = Prober(cluster, plan.client, cancel)
+
+    def look_up(self) -> Finding:
+        finding = look_up(self._cluster, self._plan, self._prober)
+        lookup = RecordedLookup(self._plan.request.hostname, _WORKS.get(finding.verdict), finding.title)
+        self.record = replace(self.record, lookup=lookup)
+        return finding
+
+    def send(self, count: int) -> None:
+        self.record = replace(self.record, responses=self._send(count))
+
+    def endpoints(self) -> Mapping[int, str]:
+        tracked = read_or(None, tracked_endpoints, self._cluster, self._plan) or {}
+        ports = {response.source_port for response in self.responses}
+        self.record = replace(self.record, endpoints={port: tracked[port] for port in ports & tracked.keys()})
+        return self.record.endpoints
+
+    def capture(self, result: TraceResult, count: int) -> Captured | None:
+        paths = self.follow(result, count)
+        if self._cancel.cancelled:
+            return None
+        capture = captured(result, paths, has_failed=not self.is_silent)
+        self.record = replace(self.record, capture=capture.record)
+        return capture
+
+    def follow(self, result: TraceResult, count: int) -> Sequence[PathCapture]:
+        """Return the packets of ``count`` attempts at each point of their path."""
+
+        def connect() -> None:
+            self.record = replace(self.record, repeated=self._send(count))
+
+        return follow(self._cluster, result, connect=connect, cancel=self._cancel)
+
+    def _send(self, count: int) -> tuple[RecordedResponse, ...]:
+        responses = self._prober.send(self.protocol, self.address, self.port, count)
+        self.responses += responses
+        return tuple(RecordedResponse(item.result, item.milliseconds, item.source_port) for item in responses)

@@ -1,0 +1,75 @@
+"""Save the connection of the trace screen in a snapshot."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.commands.query import Live, Probe, check_need
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.screens.frame.exporter import Exporter
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
+from ko_tui.screens.trace.real_packets import TOPIC
+from ko_tui.util.files import short_path
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.snapshot.archive import SnapshotManifest
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.screens.trace.verdict import VerdictScreen
+
+SUFFIX = ".kosnap"
+
+
+class ConnectionExporter(Exporter):
+    """Also saves the cluster with the shown connection. Its path is read again, and no probe is repeated."""
+
+    def __init__(self, screen: VerdictScreen) -> None:
+        super().__init__(screen)
+        self._trace = screen
+
+    def propose_snapshot(self) -> None:
+        """Propose the path of a new snapshot on the command line."""
+        if self._can_record():
+            name = f"ko-tui-{time.strftime('%Y%m%d-%H%M%S')}{SUFFIX}"
+            open_command_prompt(self._trace, f"save {short_path(self._trace.ko.save_folder / name)}")
+
+    def write(self, path: Path) -> None:
+        if path.suffix != SUFFIX:
+            super().write(path)
+        elif self._can_record():
+            self._save_snapshot(path)
+
+    def _can_record(self) -> bool:
+        session = self._trace.session
+        assert session is not None
+        try:
+            check_need(Live("snapshot save"), session.options)
+            check_need(Probe(tr("Recording a connection runs commands inside pods")), session.options)
+        except KoError as error:
+            self._notices.show_error(error)
+            return False
+        if TOPIC in self._trace.tasks:
+            self._notices.warn(tr("A probe or capture is running. Press Ctrl+C to stop it."))
+        return TOPIC not in self._trace.tasks
+
+    def _save_snapshot(self, path: Path) -> None:
+        plan = self._trace.result.plan
+        packets = self._trace.packets
+
+        def save(session: Cluster, _cancel: Cancel) -> SnapshotManifest:
+            from ko_tui.backend.commands.snapshot.connections import NamedConnection  # loads all checks
+            from ko_tui.backend.commands.snapshot.save import save_snapshot  # as above
+
+            return save_snapshot(session, path, connections=[NamedConnection(plan, packets)])
+
+        def report(manifest: SnapshotManifest) -> None:
+            self.report_saved(path)
+            if manifest.failed:
+                self._notices.warn(
+                    tr("Saved in part. See: ko-tui snapshot show {path}", path=short_path(path))
+                )
+
+        self._trace.run_task("snapshot", save, report, label=tr("saving the snapshot"))
