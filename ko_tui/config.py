@@ -53,8 +53,8 @@ class Settings(SimpleNamespace):
     start: Annotated[
         str,
         "The screen that opens at startup.",
-        "status pods trace pipeline reach map drops openflow console tcpdump",
-    ] = "pods"
+        "status pods trace pipeline drops openflow console tcpdump",
+    ] = "status"
     clipboard: Annotated[
         str,
         "Where y copies to, besides a file. auto: tmux, or else the terminal. osc52: the terminal.",

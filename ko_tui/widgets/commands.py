@@ -105,11 +105,10 @@ class ScreenMode:
         )
 
 
-_REACH = "[DESTINATION [PROTOCOL] [PORT] | --from FILTER]"
 _TRACE = "[SOURCE DESTINATION[:PORT] [PROTOCOL] [PORT]]"
 _PODS = "[-n NAMESPACE] [-l SELECTOR] [FILTER]"
 SCREEN_MODES: tuple[ScreenMode, ...] = (
-    ScreenMode("status", "1", N_("Status"), N_("control plane health"), ("status", "health")),
+    ScreenMode("status", "1", N_("Status"), N_("problems, drops and changes"), ("status", "health")),
     ScreenMode(
         "pods",
         "2",
@@ -132,34 +131,22 @@ SCREEN_MODES: tuple[ScreenMode, ...] = (
         "datapath",
     ),
     ScreenMode(
-        "reach",
-        "5",
-        N_("Reach"),
-        N_("which pods can connect to which Services"),
-        ("reach",),
-        _REACH,
-        "endpoint",
-    ),
-    ScreenMode(
         "changes",
-        "6",
+        "",
         N_("Changes"),
         N_("what changed in the network"),
         ("changes",),
         "[OBJECT] [--since TIME]",
+        tab="Status",
     ),
     ScreenMode(
-        "drops", "7", N_("Drops"), N_("dropped packets, each with its rule"), ("drops",), "[--all] [FILTER]"
-    ),
-    ScreenMode("map", "8", N_("Map"), N_("VPCs, subnets and gateways"), ("map",), "[FILTER]"),
-    ScreenMode(
-        "what-if",
+        "drops",
         "",
-        N_("What-if"),
-        N_("what a change breaks or allows"),
-        ("what-if",),
-        N_("FILE | nbctl COMMAND"),
-        "file",
+        N_("Drops"),
+        N_("dropped packets, each with its rule"),
+        ("drops",),
+        "[--all] [FILTER]",
+        tab="Status",
     ),
     ScreenMode(
         "openflow",

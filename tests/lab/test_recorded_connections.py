@@ -45,7 +45,9 @@ def test_the_rule_of_a_firewall_is_saved_and_redacted(
 ) -> None:
     plain = tmp_path / "plain.kosnap"
     redacted = tmp_path / "redacted.kosnap"
-    rule = f"INPUT -s 10.16.0.8/29 -p tcp --dport 9100 -m comment --comment '{PLANTED}rule 908172635445' -j DROP"
+    rule = (
+        f"INPUT -s 10.16.0.8/29 -p tcp --dport 9100 -m comment --comment '{PLANTED}rule 908172635445' -j DROP"
+    )
     running_lab.cluster.shell(WORKER, f"iptables-nft -A {rule}").check_returncode()
     try:
         with nft_rule(running_lab, CONTROL, "inet", "input", "tcp dport 9 drop"):

@@ -41,7 +41,11 @@ def trace(cluster: Cluster, line: str, **options: Any) -> Any:
 
 
 def test_a_recorded_connection_is_delivered_by_any_name(demo: Cluster) -> None:
-    for line in ("client svc/kube-system/kube-dns udp 53", "client 10.96.0.10:53 udp", "client web.default:80"):
+    for line in (
+        "client svc/kube-system/kube-dns udp 53",
+        "client 10.96.0.10:53 udp",
+        "client web.default:80",
+    ):
         report = trace(demo, line, ovs=True)
         assert report.outcome is Outcome.DELIVERED and report.traced.recorded_at and report.openflow.agrees
         assert {"route", "openflow", "socket"} <= {step.part for step in report.steps}
@@ -102,10 +106,17 @@ def test_a_path_without_a_fault_is_not_delivered_after_a_failed_probe(demo: Clus
 
 @pytest.mark.parametrize(
     "change",
-    [{"at": "now"}, {"responses": []}, {"responses": [{"result": "ok", "milliseconds": -1, "source_port": 1}]}],
+    [
+        {"at": "now"},
+        {"responses": []},
+        {"responses": [{"result": "ok", "milliseconds": -1, "source_port": 1}]},
+    ],
 )
 def test_an_invalid_probe_is_rejected(change: dict[str, Any]) -> None:
-    valid = {"at": "2027-01-01T00:00:00Z", "responses": [{"result": "ok", "milliseconds": 1, "source_port": 1}]}
+    valid = {
+        "at": "2027-01-01T00:00:00Z",
+        "responses": [{"result": "ok", "milliseconds": 1, "source_port": 1}],
+    }
     msgspec.convert(valid, RecordedProbe)
     with pytest.raises(msgspec.ValidationError):
         msgspec.convert(valid | change, RecordedProbe)

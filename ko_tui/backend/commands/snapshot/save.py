@@ -69,8 +69,6 @@ from ko_tui.backend.access.source import (
     Resource,
     Source,
 )
-from ko_tui.backend.commands.drops.node_counters import NodeCounters, read_node
-from ko_tui.backend.commands.drops.saved_counters import EARLIER_DROPS
 from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.backend.commands.snapshot.connections import (
     NamedConnection,
@@ -90,6 +88,7 @@ from ko_tui.backend.model.database_log.files import content_argv, fetch_log, pre
 from ko_tui.backend.model.facts.controller import controller_container
 from ko_tui.backend.model.facts.controller_flags import arguments_to_save
 from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
+from ko_tui.backend.model.facts.drop_counters import EARLIER_DROPS, NodeCounters, read_node
 from ko_tui.backend.model.facts.members import describe_unreached
 from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.flows.openflow import DUMP_FLOWS, DUMP_GROUPS, DUMP_SECONDS
@@ -102,6 +101,7 @@ from ko_tui.backend.network.subnets.manifests import applied_subnets
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.writer import standalone_file
+from ko_tui.util.clock import now
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.escaping import utc_time
 
@@ -319,7 +319,7 @@ class _Saver(Struct):
         )
         if earlier := self.drops.get(node):
             flows = "".join(f"{flow.raw}\n" for flow in earlier.flows.values() if flow.raw)
-            interval = ExecResult(b"", b"", 0, (time.monotonic() - earlier.read_at) * 1000)
+            interval = ExecResult(b"", b"", 0, (now() - earlier.read_at) * 1000)
             save_run(self.writer, pod, EARLIER_DROPS, io.BytesIO(flows.encode()), interval)
 
     def _read_drops(self, node: str) -> None:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.facts.pods import is_out_of_reach
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.unread import read_if_available, read_or
+from ko_tui.backend.model.unread import UnreadError, read_or
 
 
 def read_node_stack(cluster: Cluster, node: str) -> None:
@@ -17,6 +18,15 @@ def read_node_stack(cluster: Cluster, node: str) -> None:
         model = Model(cluster, is_narrow=True)
         stacks = [Stack(model, node, "", family) for family in (4, 6)]
         model.read_ahead(read for stack in stacks for read in stack.reads("tcp"))
-        read_if_available((), stacks[0].routes)
+        _require_routes(stacks[0])
         read_or(None, stacks[0].virtual_servers)
         read_or(None, lambda: list(stacks[0].firewall_nft_tables()))
+
+
+def _require_routes(stack: Stack) -> None:
+    try:
+        stack.routes()
+    except UnreadError as error:
+        # A missing kube-ovn-cni is a problem that the snapshot shows.
+        if error.withholds_verdict and not is_out_of_reach(error.cause or error):
+            raise
