@@ -255,7 +255,7 @@ class KeyBar(Bar):
             position = order.index(binding.action) if binding.action in order else len(order)
             return binding.id in general, position
 
-        unavailable = getattr(self.screen, "unavailable_actions", tuple)()  # their keys only explain why
+        unavailable: Sequence[str] = getattr(self.screen, "unavailable_actions", tuple)()
         active = (
             entry for entry in self.screen.active_bindings.values() if entry.binding.action not in unavailable
         )

@@ -16,8 +16,8 @@ from ko_tui.util.files import short_path
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.snapshot.archive import SnapshotManifest
     from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.query import Result
     from ko_tui.screens.trace.verdict import VerdictScreen
 
 SUFFIX = ".kosnap"
@@ -59,15 +59,17 @@ class ConnectionExporter(Exporter):
         plan = self._trace.result.plan
         packets = self._trace.packets
 
-        def save(session: Cluster, _cancel: Cancel) -> SnapshotManifest:
+        def save(session: Cluster, cancel: Cancel) -> Result:
             from ko_tui.backend.commands.snapshot.connections import NamedConnection  # loads all checks
-            from ko_tui.backend.commands.snapshot.save import save_snapshot  # as above
+            from ko_tui.backend.commands.snapshot.query import SnapshotQuery  # as above
 
-            return save_snapshot(session, path, connections=[NamedConnection(plan, packets)])
+            return SnapshotQuery("save", str(path), traced=(NamedConnection(plan, packets),)).run(
+                session, cancel
+            )
 
-        def report(manifest: SnapshotManifest) -> None:
+        def report(saved: Result) -> None:
             self.report_saved(path)
-            if manifest.failed:
+            if not saved.ok:
                 self._notices.warn(
                     tr("Saved in part. See: ko-tui snapshot show {path}", path=short_path(path))
                 )

@@ -81,6 +81,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     ] = ()
     probe: Annotated[bool, option("also try each connection, and count its packets")] = False
     force: Annotated[bool, option("overwrite an existing file")] = False
+    traced: tuple[NamedConnection, ...] = ()  # by a screen
 
     output_formats: ClassVar = ()
 
@@ -145,7 +146,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> SavedSnapshot:
         path = Path(self.file)
         nodes = [node for node in self.nodes.split(",") if node]
-        connections = self._connections(cluster, cancel, frontend)
+        connections = [*self.traced, *self._connections(cluster, cancel, frontend)]
         if not self.redact:
             return _saved(path, save_snapshot(cluster, path, nodes=nodes, connections=connections))
         with temporary_snapshot(cluster, path, nodes=nodes, connections=connections) as archive:
