@@ -209,7 +209,7 @@ class ChangedCluster:
                 row[:] = (dict(zip(table["headings"], row, strict=True)) | columns).values()
             return f"{json.dumps(table)}\n{rest}"
 
-        self.edit_output(node, "error list Interface", edit)
+        self.edit_output(node, "error(,link_state)? list Interface", edit)
 
     def _exec(self, pod: PodRef, argv: Sequence[str], **options: Any) -> ExecResult:
         edits = [

@@ -48,3 +48,7 @@ def test_a_service_that_is_in_no_load_balancer_fails(
 def test_the_service_without_endpoints_worked_at_first(capsys: pytest.CaptureFixture[str]) -> None:
     status, result = run(f"when {EMPTY_SERVICE}", capsys)
     assert status == 1 and [turn["works"] for turn in result["turns"]] == [False, True]
+
+
+def test_no_pod_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
+    assert run("status", capsys)[1]["pods_not_read"] == 0

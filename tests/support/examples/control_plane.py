@@ -36,8 +36,8 @@ KUBE_OVN = "Kube-OVN"
 LEADER = "kube-ovn-control-plane"
 FOLLOWER = "kube-ovn-worker2"
 ALL = (LEADER, FOLLOWER, "kube-ovn-worker")
-_POD = "ovn-central-6bb7bd8c47-jkrgw"  # on FOLLOWER
-_LEADER_POD = "ovn-central-6bb7bd8c47-gxgdq"
+_POD = "ovn-central-6bb7bd8c47-cr76d"  # on FOLLOWER
+_LEADER_POD = "ovn-central-6bb7bd8c47-lwxtf"
 _STATUS = f"cluster/status {NB}"
 _NORTHD = "ovn-northd status"
 _LONG_AGO = "2020-01-01T00:00:00Z"
@@ -156,7 +156,7 @@ EXAMPLES = [
         raft_members.BadStorage, NB, _output(f"storage-status {NB}", "status: inconsistent data", FOLLOWER)
     ),
     Example(raft_membership.Joining, NB, _status("cluster member", "joining cluster")),
-    Example(raft_membership.NotListed, NB, _status(".*87ec at.*", "", LEADER)),
+    Example(raft_membership.NotListed, NB, _status(".*9d0e at.*", "", LEADER)),
     Example(
         raft_membership.Removed, NB, _output(_STATUS, ExecResult(b"", b"unknown cluster", 2, 0.0), FOLLOWER)
     ),

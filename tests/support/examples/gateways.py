@@ -85,7 +85,7 @@ def _empty_router(cluster: ChangedCluster) -> None:
 
 def _allow_vip(cluster: ChangedCluster) -> None:
     cluster.set(
-        "Logical_Switch_Port", "web-1.default", port_security="ce:f3:38:10:6b:0a 10.16.0.13 10.16.0.200"
+        "Logical_Switch_Port", "web-1.default", port_security="62:8a:8b:92:34:3a 10.16.0.13 10.16.0.200"
     )
 
 

@@ -133,10 +133,11 @@ def _change_inside(
     cluster: ChangedCluster,
     port: str = "web-1.default",
     *,
-    mac: str = "ce:f3:38:10:6b:0a",
+    mac: str = "",
     address: str = "10.16.0.13",
 ) -> None:
-    """Give default/web-1 an interface with these addresses, and no routes."""
+    """Give default/web-1 an interface with these addresses, and no routes. By default it has the MAC of its port."""
+    mac = mac or cluster.row("Logical_Switch_Port", "web-1.default")["addresses"][0].split()[0]
     _edit_interface(
         cluster, port, external_ids=["map", [["iface-id", port], ["pod_netns", "/var/run/netns/web"]]]
     )

@@ -30,7 +30,7 @@ _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
         ("whois netpol -n prod", "allows: TCP 80", "rules:"),
         ("pods kube-ovn-worker2", "node/kube-ovn-worker2", "node//"),
         (f"explain '{_LOG} failed to allocate address: NoAvailableAddress'", "✖ 1x", "▲ 1x"),
-        ("why web-0", "recirculates", "proxy"),
+        ("why web-0", "sends it to the physical network", "proxy"),
         ("when server prod/api:80", "fix server prod/api:80", "A node"),
         ("trace node kube-ovn-worker2 web-0:8080", "ip4.src == 10.16.0.12", "SNAT"),
         ("trace client web:8080", "targetPort", "node//"),
@@ -71,7 +71,11 @@ def test_a_pod_can_be_named_like_a_kind(words: str, joined: str) -> None:
     assert join_kinds(words.split(), 2) == joined.split()
 
 
-def test_a_diverting_route_comes_before_its_recirculations(capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize("release", [None, (3, 5)])
+def test_a_diverting_route_comes_before_its_recirculations_and_the_unread_network(
+    release: tuple[int, int] | None, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.paths.diagnosis.node_rules.ovs_release", lambda *_: release)
     assert main(["--demo", "trace", "web-0", "svc/kubernetes:443", "--json"]) == 3
     assert json.loads(capsys.readouterr().out)["findings"][0]["key"] == "rerouted_out"
 

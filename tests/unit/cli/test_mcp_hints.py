@@ -35,7 +35,7 @@ def test_commands_flags_of_other_programs_and_manifests_stay() -> None:
 
 @pytest.mark.parametrize("destination", ["svc/default/web", "prod/api"])
 def test_the_advice_of_a_trace_has_no_option(destination: str) -> None:
-    arguments = {"source": "default/server", "destination": destination, "port": 80, "most": 5000}
+    arguments = {"source": "default/multi", "destination": destination, "port": 80, "most": 5000}
     data = call_tool("trace", arguments, SharedSession(SessionOptions(demo=True)), Cancel()).content["data"]
     advice = " ".join([*data.get("notes", ()), *data["next_steps"]])
     assert "--" not in advice.replace("ko-tui --demo", "")

@@ -210,7 +210,9 @@ def test_tunnel_address_is_on_its_device(
     link = "98: eth5: <BROADCAST,UP,LOWER_UP> mtu 1500\n    inet 10.0.0.4/24 scope global eth5\n"
     annotation = {"ovn.kubernetes.io/tunnel_interface": device}
     cluster.edit_output(NODE, "^ip addr", lambda text: text + link)
-    cluster.edit_output(NODE, "error list Interface", lambda text: text.replace("172.18.0.4", address))
+    cluster.edit_output(
+        NODE, "error(,link_state)? list Interface", lambda text: text.replace("172.18.0.4", address)
+    )
     cluster.edit_object("Node", NODE, lambda node: node["metadata"]["annotations"].update(annotation))
     assert problem_types(cluster) == [tunnels.WrongTunnelAddress] * is_wrong
 

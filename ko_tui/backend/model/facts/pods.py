@@ -72,6 +72,13 @@ def entered_pods(model: Model, nics: Iterable[Endpoint]) -> set[str]:
     return entered
 
 
+def is_unplugged(model: Model, nic: Endpoint) -> bool:
+    """Return whether the node of a NIC is known to have no interface for it, which is a problem of its own."""
+    with suppress(UnreadError):
+        return model.may_query(nic.node) and nic.lsp not in bridge(model, nic.node).by_port
+    return False
+
+
 def may_enter(model: Model, nic: Endpoint) -> bool:
     """Return whether the model may read inside the pod of a NIC."""
     return model.may_enter(nic.pod_key) and has_own_netns(nic)

@@ -8,6 +8,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.facts.ports import nic_of_port
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import node_with_address, owner_of_address
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
@@ -157,6 +158,7 @@ class Walk:
         if leg.traced.goes_to_physical_network:
             if routed.packet.is_reply and self._is_in_cluster(routed.packet):
                 self.legs.lost_reply = leg
+            self._keep_diversion(leg)
             return self._outside(delivered_packet(leg), ports[0], leg.traced.last_packet.get("eth.dst", ""))
         destination = leg.plan.destination
         is_known = destination.lsp == ports[0] and destination.kind != "node"
@@ -167,6 +169,12 @@ class Walk:
         if leg.observed.gateway:
             self._gateways.add(host.name)
         return host, host.receive(delivered_packet(leg), receiver, leg.traced.last_packet.get("eth.dst", ""))
+
+    def _keep_diversion(self, leg: TraceResult) -> None:
+        """Name the route that sends a request out of the cluster, since its path cannot be read from there."""
+        finding = leg.packet_diagnosis.of_packet
+        if finding.key == "rerouted_out" and not (leg.traced.is_reply or self.record.finding):
+            self.record.finding = replace(finding, verdict=Verdict.UNKNOWN, severity=Severity.UNKNOWN)
 
     def _by_network(self, host: Host, routed: Routed) -> tuple[Host, Routed]:
         """Follow a packet that leaves by a device outside of OVN, to another node."""
