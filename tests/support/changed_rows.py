@@ -47,6 +47,7 @@ class ChangedCluster:
     def __init__(self, path: str = REAL_FILE) -> None:
         self.session: Cluster = open_session(SessionOptions(snapshot=path))
         self._source = uncached(self.session)
+        self._source.recorded = {}  # what the nodes did with these connections does not follow the changes
         self._objects: dict[tuple[Resource, str], KubeObject | None] = {}
         self._original = self.database
         self.patches = pytest.MonkeyPatch()  # for limits that are too high to reach

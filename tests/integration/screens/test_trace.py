@@ -243,7 +243,7 @@ async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -
     async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
         await driven.press("f")
-        await driven.sees("A saved cluster has no packets.")
+        await driven.sees("This snapshot has no packets of this connection.")
         assert driven.app.screen is screen
 
 
