@@ -47,6 +47,7 @@ class ChangedCluster:
     def __init__(self, path: str = REAL_FILE) -> None:
         self.session: Cluster = open_session(SessionOptions(snapshot=path))
         self._source = uncached(self.session)
+        self._source.recorded = {}  # what the nodes did with these connections does not follow the changes
         self._objects: dict[tuple[Resource, str], KubeObject | None] = {}
         self._original = self.database
         self.patches = pytest.MonkeyPatch()  # for limits that are too high to reach
@@ -209,7 +210,7 @@ class ChangedCluster:
                 row[:] = (dict(zip(table["headings"], row, strict=True)) | columns).values()
             return f"{json.dumps(table)}\n{rest}"
 
-        self.edit_output(node, "error list Interface", edit)
+        self.edit_output(node, "error(,link_state)? list Interface", edit)
 
     def _exec(self, pod: PodRef, argv: Sequence[str], **options: Any) -> ExecResult:
         edits = [

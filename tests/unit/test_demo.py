@@ -13,7 +13,7 @@ import pytest
 from ko_tui.cli.entry import main
 from ko_tui.ovn import DEMO
 
-MAX_BYTES = 450_000
+MAX_BYTES = 1_250_000  # half of it is ofproto/trace for the recorded connections
 EMPTY_SERVICE = "default/client svc/default/empty tcp 80"
 
 
@@ -48,3 +48,7 @@ def test_a_service_that_is_in_no_load_balancer_fails(
 def test_the_service_without_endpoints_worked_at_first(capsys: pytest.CaptureFixture[str]) -> None:
     status, result = run(f"when {EMPTY_SERVICE}", capsys)
     assert status == 1 and [turn["works"] for turn in result["turns"]] == [False, True]
+
+
+def test_no_pod_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
+    assert run("status", capsys)[1]["pods_not_read"] == 0

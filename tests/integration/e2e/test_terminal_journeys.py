@@ -16,14 +16,14 @@ pytestmark = pytest.mark.e2e
 
 def test_the_demo_needs_nothing(tmp_path: Path) -> None:
     with Terminal([*PROGRAM, "--demo"], tmp_path) as terminal:
-        terminal.wait("default", "client", "snapshot", "Fault 1 of 4")
+        terminal.wait("default", "client", "snapshot", "Fault 1 of 5")
         compose(terminal)
         terminal.keys("j")
         terminal.wait("lr_in_ip_routing", "the longest prefix wins")
         terminal.keys("R")
         terminal.wait('ingress(dp="ovn-default"')
         terminal.keys("Escape")
-        terminal.wait("Allowed: 2 of 2 endpoints")
+        terminal.wait("Delivered: 2 of 2 endpoints")
         terminal.keys("q")
         terminal.wait("Quit ko-tui?")
         terminal.keys("Enter")

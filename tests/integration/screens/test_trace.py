@@ -243,7 +243,7 @@ async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -
     async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
         await driven.press("f")
-        await driven.sees("A saved cluster has no packets.")
+        await driven.sees("This snapshot has no packets of this connection.")
         assert driven.app.screen is screen
 
 
@@ -559,21 +559,23 @@ async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Run
 
 
 @pytest.mark.slow
-async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) -> None:
+async def test_the_demo_leads_to_five_faults_in_few_keys_each(running: Running) -> None:
     async with running((80, 24), open_session=open_demo) as driven:
-        await driven.sees("Fault 1 of 4: default/server cannot connect to prod/api")
+        await driven.sees("Fault 1 of 5: default/server cannot connect to prod/api")
         await driven.press("t", "a", "p", "i")
         await driven.sees("prod/api-6b9f7")
         await driven.press("enter", "8", "0", "enter")
-        await driven.sees("only from pods with role=client", "Fault 2 of 4")
+        await driven.sees("only from pods with role=client", "Fault 2 of 5")
         await driven.press("colon", "up", "enter")
-        await driven.sees("Policy route ip4.src == 10.16.0.12", "203.0.113.1", "Fault 3 of 4")
+        await driven.sees("Policy route ip4.src == 10.16.0.12", "203.0.113.1", "Fault 3 of 5")
         await driven.press("1")
-        await driven.sees("The port of vpc2/tenant-b is not bound", "why vpc2/tenant-b", "Fault 4 of 4")
+        await driven.sees("The port of vpc2/tenant-b is not bound", "why vpc2/tenant-b", "Fault 4 of 5")
         await driven.command("changes")
-        await driven.sees("All 4 faults found")
+        await driven.sees("Fault 5 of 5")
         await driven.press("d")
         await driven.sees("Service default/empty", "removed from the load balancer")
+        await driven.press("colon", "up", "enter")
+        await driven.sees("Dropped by iptables", "All 5 faults found")
 
 
 @pytest.mark.slow
@@ -585,9 +587,9 @@ async def test_the_demo_guide_follows_the_faults_in_any_order(running: Running) 
         await driven.command("why tenant-b -n vpc2")
         await driven.until(lambda: driven.app.demo_faults_seen == {3})
         await driven.traced("web-0 10.96.0.10 udp 53")
-        await driven.sees("Fault 1 of 4")
+        await driven.sees("Fault 1 of 5")
         await driven.traced("default/server prod/api tcp 80")
-        await driven.sees("Fault 4 of 4")
+        await driven.sees("Fault 4 of 5")
 
 
 @pytest.mark.slow

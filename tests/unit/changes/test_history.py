@@ -271,4 +271,4 @@ def test_when_obeys_cancel() -> None:
 
 def test_the_map_of_the_past_is_not_compared_with_the_objects_of_today() -> None:
     with closing(open_session(SessionOptions(demo=True))) as session:
-        assert NetworkMap().run(cluster_at(session, "2026-12-25T10:10:00")).ok
+        assert NetworkMap().run(cluster_at(session, "2026-12-30T10:10:00")).ok

@@ -12,7 +12,7 @@ WITH_JSON = {
     "trace-why-not": "trace default/server prod/api tcp 80 --why-not",
     "trace-misrouted": "trace default/web-0 svc/kube-system/kube-dns udp 53",
     "trace-no-endpoints": "trace default/client svc/default/empty tcp 80",
-    "trace-past": "trace default/client svc/default/empty tcp 80 --at 2026-12-25T14:00:00",
+    "trace-past": "trace default/client svc/default/empty tcp 80 --at 2026-12-30T14:00:00",
     "reach-pod": "reach prod/api tcp 80",
     "reach-ports": "reach prod/api",
     "reach-services": "reach -n kube-system",

@@ -22,7 +22,7 @@ from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 from ko_tui.cli.entry import main
 
 INPUTS = Path(__file__).with_name("inputs")
-NOW = datetime(2026, 12, 26, 18, 0, tzinfo=ZoneInfo("UTC"))  # about an hour after the demo was saved
+NOW = datetime(2026, 12, 31, 22, 0, tzinfo=ZoneInfo("UTC"))  # about an hour after the demo was saved
 # NOW less the time that the command took
 _READ_AT = re.compile(rf'(?<="taken_at": "){NOW:%F}T{NOW.hour - 1:02}:[45]\d:\d\dZ')
 _DURATION = re.compile(r'(?<="duration_ms": )[\d.]+')

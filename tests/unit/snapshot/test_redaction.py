@@ -15,6 +15,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.recorded import RecordedConnection, RecordedLookup
 from ko_tui.backend.access.snapshot.archive import (
     FORMAT,
     Archive,
@@ -25,6 +27,7 @@ from ko_tui.backend.access.snapshot.archive import (
 )
 from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.commands.snapshot.save import SAVED_KINDS
+from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.ovn.ovsdb.records import records
@@ -106,6 +109,28 @@ class Planter:
             return msgspec.json.encode(self.in_json(json.loads(content)))
         return "\n".join(map(self.in_line, content.decode().splitlines())).encode()
 
+    def in_connection(self, connection: RecordedConnection) -> RecordedConnection:
+        packets = connection.packets
+        if packets.probe:
+            capture = replace(packets.capture, notes=("",))
+            probe = replace(packets.probe, capture=capture, lookup=RecordedLookup("", True, ""))
+            packets = replace(packets, probe=probe, capture=capture)
+        return self.in_record(replace(connection, packets=packets))
+
+    def in_record(self, value: Any) -> Any:
+        """Plant words in all texts, except those whose form is checked when the file is opened."""
+        match value:
+            case msgspec.Struct():
+                names = set(value.__struct_fields__) - {"at", "result"}
+                return replace(
+                    value, **{name: self.in_record(getattr(value, name)) for name in sorted(names)}
+                )
+            case tuple():
+                return tuple(map(self.in_record, value))
+            case dict():
+                return {key: self.in_record(item) for key, item in value.items()}
+        return self.in_json(value)
+
     def in_snapshot(self, source: Path, target: Path) -> None:
         with closing(Archive(source)) as archive, write_archive(target) as writer:
             manifest = archive.manifest
@@ -115,7 +140,9 @@ class Planter:
             writer.runs = [replace(run, pod=self.word(), namespace=self.word()) for run in manifest.runs]
             writer.failed = [SaveFailure(self.word(), self.word())]
             origin = {field: self.word() for field in ("cluster", "server", "user", "namespace")}
-            writer.finish(replace(manifest, **origin))
+            writer.finish(
+                replace(manifest, **origin, connections=tuple(map(self.in_connection, manifest.connections)))
+            )
 
 
 def test_no_planted_word_or_address_stays(tmp_path: Path) -> None:
@@ -149,6 +176,24 @@ def test_every_command_gives_the_same_verdicts(
     line = translated(LINES[name], replacements)
     monkeypatch.chdir(INPUTS)
     assert verdicts(file, shlex.split(line)) == verdicts(DEMO, shlex.split(LINES[name]))
+
+
+def replays(file: Path, every: int) -> list[Any]:
+    facts = []
+    with closing(Cluster(open_snapshot(file))) as cluster:
+        for key, connection in list(cluster.source.recorded.items())[::every]:
+            query = TraceQuery((key.client, key.target, key.protocol), probe=bool(connection.packets.probe))
+            trace = query.run(cluster).trace
+            assert trace.works is connection.works
+            steps = [(step.part, step.kind) for step in trace.whole.steps]
+            counts = [(point.kind, point.requests, point.replies) for point in trace.counts]
+            facts.append((trace.outcome, trace.diagnosis.reason_key, steps, counts, trace.attempt))
+    return facts
+
+
+@pytest.mark.parametrize("every", [4, pytest.param(1, marks=pytest.mark.slow)])
+def test_recorded_connections_replay_alike(every: int, redacted_demo: tuple[Path, Any]) -> None:
+    assert replays(redacted_demo[0], every) == replays(DEMO, every) != []
 
 
 @pytest.mark.slow

@@ -346,7 +346,7 @@ def node_drops(
         rule = rules.rule_of(
             replace(hottest, match=kernel_counters.CLOSED_TUNNEL_PORT) if is_tunnel_port else hottest, node
         )
-        new, per_second = _growth(flows, counters.read_at, previous)
+        new, per_second = _growth(flows, counters.read_at, counters.saved_before or previous)
         row = RuleDrops(
             node,
             rule.where,

@@ -28,7 +28,7 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.openflow.tables import table_numbers
-from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
+from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump, parse_line
 from ko_tui.ovn.output.kernel_statistics import (
     COUNTED_BY_FLOWS,
     DatapathPort,
@@ -40,6 +40,8 @@ from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 
 DROP_COUNTERS = N_("drop counters")
+EARLIER_DROPS = ("ovs-ofctl", "dump-flows", "br-int", "past drops")
+"""The command under which a snapshot has a first reading. Its duration is the time until all flows were read."""
 NO_COOKIE = "0" * 8  # of the flows that ovn-controller makes without a southbound row
 TABLE_MISS = -1  # the priority of a pseudo-flow that counts the packets for which a table had no flow
 PORT_SECURITY_ACTIONS = "load:0x1->NXM_NX_REG10[12]"  # they mark a packet whose addresses are not allowed
@@ -83,6 +85,7 @@ class NodeCounters(Struct, frozen=True):
     command: str = ""
     broken_device: BrokenDevice | None = None  # no counter has the packets that are sent to it
     failed_tools: tuple[str, ...] | None = None  # of the kernel's counters; None if none was run
+    saved_before: NodeCounters | None = None  # the first reading of a snapshot, which gives the rates
 
 
 class TableStatistics(NamedTuple):
@@ -112,7 +115,17 @@ def read_node(cluster: Cluster, node: str, previous: NodeCounters | None, late: 
         flow_filter.works = False
     dump = dump_flows(cluster, node, named=False, cancel=late)
     flows = _by_key(flow for flow in dump.flows if has_dropped(flow, version))
-    return NodeCounters(now(), flows, command=dump.command, broken_device=_saved_device(cluster, node))
+    counters = NodeCounters(now(), flows, command=dump.command, broken_device=_saved_device(cluster, node))
+    return counters if cluster.live else _with_saved_reading(cluster, node, counters)
+
+
+def _with_saved_reading(cluster: Cluster, node: str, latest: NodeCounters) -> NodeCounters:
+    try:
+        run = cluster.run(cluster.ovs(node), EARLIER_DROPS)
+    except NotInSnapshotError:
+        return latest
+    before = NodeCounters(latest.read_at - run.duration_ms / 1000, _by_key(parse_dump(run.stdout)))
+    return replace(latest, saved_before=before)
 
 
 class _LastReadings(Struct):

@@ -5,8 +5,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.facts.ports import nic_of_port
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import node_with_address, owner_of_address
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.expectations import check_exit, check_translated
@@ -17,6 +21,7 @@ from ko_tui.backend.paths.connection.record import LeavesCluster, PathEnds, Path
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
 from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route
@@ -59,14 +64,19 @@ class Walk:
             with noting(tr(faults.AFTER_SYN), is_after_syn=True):
                 self._hosts.pass_ack()
                 self.legs.pass_ack()
-        if not self.record.finding and installed_proxy(self._model.cluster) is ServiceProxy.CILIUM:
-            self.record.add(
-                "firewall",
-                self._plan.source.display_key,
-                tr("the eBPF maps of Cilium were not read"),
-                "unread",
-            )
+        if not self.record.finding:
+            self._note_cilium()
         return self
+
+    def _note_cilium(self) -> None:
+        """Leave the verdict open if Cilium is installed, or may be."""
+        place = self._plan.source.display_key
+        try:
+            if installed_proxy(self._model.cluster) is ServiceProxy.CILIUM:
+                self.record.add("firewall", place, tr("the eBPF maps of Cilium were not read"), "unread")
+        except KoError as error:
+            why = UnreadError.of(error, "DaemonSet").what
+            self.record.add("firewall", place, tr("not checked for Cilium: {why}", why=why), "unread")
 
     def _start(self, client: Host) -> tuple[Host, Routed]:
         source = self._plan.source
@@ -101,8 +111,16 @@ class Walk:
     def _is_in_cluster(self, packet: KernelPacket) -> bool:
         end = self._plan.client if packet.is_reply else self._plan.destination
         if end.kind == "service" and packet.destination not in (*end.ips, *end.outside):
-            return owner_of_address(self._model.cluster, packet.destination) is not None
+            return self._is_of_pod(packet.destination)
         return end.kind != "address"
+
+    def _is_of_pod(self, address: str) -> bool:
+        """Return whether a pod has an address. Raises ClusterError, where ``owner_of_address`` only finds none."""
+        cluster = self._model.cluster
+        if owner_of_address(cluster, address):
+            return True
+        pods = map(Pod, cluster.all_objects(PODS, field_selector=f"status.podIP={address}"))
+        return any(pod.is_running and not pod.host_network for pod in pods)
 
     def _carry(self, host: Host, routed: Routed) -> tuple[Host, KernelPacket]:
         """Return the host that keeps a packet, and the packet there."""
@@ -140,6 +158,7 @@ class Walk:
         if leg.traced.goes_to_physical_network:
             if routed.packet.is_reply and self._is_in_cluster(routed.packet):
                 self.legs.lost_reply = leg
+            self._keep_diversion(leg)
             return self._outside(delivered_packet(leg), ports[0], leg.traced.last_packet.get("eth.dst", ""))
         destination = leg.plan.destination
         is_known = destination.lsp == ports[0] and destination.kind != "node"
@@ -150,6 +169,12 @@ class Walk:
         if leg.observed.gateway:
             self._gateways.add(host.name)
         return host, host.receive(delivered_packet(leg), receiver, leg.traced.last_packet.get("eth.dst", ""))
+
+    def _keep_diversion(self, leg: TraceResult) -> None:
+        """Name the route that sends a request out of the cluster, since its path cannot be read from there."""
+        finding = leg.packet_diagnosis.of_packet
+        if finding.key == "rerouted_out" and not (leg.traced.is_reply or self.record.finding):
+            self.record.finding = replace(finding, verdict=Verdict.UNKNOWN, severity=Severity.UNKNOWN)
 
     def _by_network(self, host: Host, routed: Routed) -> tuple[Host, Routed]:
         """Follow a packet that leaves by a device outside of OVN, to another node."""
