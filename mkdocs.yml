@@ -19,36 +19,19 @@ markdown_extensions:
 nav:
   - Overview: index.md
   - Tutorial: tutorial.md
-  - How-to guides:
-      - how-to/install.md
-      - how-to/terminal-ui.md
-      - how-to/trace.md
-      - how-to/packet-loss.md
-      - how-to/history.md
-      - how-to/change.md
-      - how-to/explain.md
-      - how-to/snapshots.md
-      - how-to/monitor.md
-      - how-to/integrations.md
-      - how-to/library.md
+  - Guides:
+      - Install: install.md
+      - Status: status.md
+      - Pods: pods.md
+      - Trace: trace.md
+      - Flows: flows.md
+      - Changes: changes.md
+      - Saved clusters: snapshots.md
+      - integrations.md
+  - safety.md
+  - limits.md
   - Reference:
       - reference/commands.md
-      - reference/exit-status.md
-      - reference/json.md
-      - trace-json.md
-      - kubectl-ko.md
+      - json.md
       - ovn-for-humans.md
-  - Behaviour and limits:
-      - safety.md
-      - details/connection.md
-      - details/status.md
-      - comparison.md
-      - details/packet-loss.md
-      - details/history.md
-      - details/what-if.md
-      - details/installs.md
-      - size.md
-  - Development:
-      - architecture.md
-      - development/tests.md
-      - development/lab.md
+  - development.md

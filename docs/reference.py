@@ -54,7 +54,7 @@ With `-o json` or `-o yaml`, a command prints one object. Its texts are always i
 | `ok` | The answer: `true`, `false`, or `null` if it is unknown. |
 | `findings` | Problems and notes. In scripts, use their `key`, `severity`, `object` and `facts`, not their texts. |
 
-An error goes to standard error, and sets the [exit status](exit-status.md).
+The other fields are explained in [JSON fields](../json.md).
 
 `status --watch` and `drops` print one result for each refresh. These print one plain record per line instead of a
 result: `trace --batch`, `explain --check` and `explain --against`."""
@@ -74,8 +74,6 @@ def generated_files() -> dict[Path, str]:
     """Return the content of each generated file. The variable COLUMNS sets the width of the help texts."""
     files = {
         "reference/commands.md": _commands_page(),
-        "reference/exit-status.md": _exit_status_page(),
-        "reference/json.md": _json_page(),
         "ko-tui.1": _man_page(),
     }
     for name in WITH_JSON:
@@ -106,18 +104,19 @@ def _commands_page() -> str:
         "kubectl completes `kubectl ko-tui` through the program `kubectl_complete-ko_tui`, which pipx installs.\n"
         'For the one-file program or krew, put a script of that name in `PATH`: `kubectl ko-tui __complete "$@"`.',
     ]
-    return _page("Commands", *blocks, "## Global options", _verbatim(screen_parser().format_help()))
+    blocks += ["## Global options", _verbatim(screen_parser().format_help())]
+    return _page("Commands", *blocks, *_exit_status_blocks(), *_output_blocks())
 
 
-def _exit_status_page() -> str:
+def _exit_status_blocks() -> list[str]:
     rows = [f"| {status} | {meaning} |" for status, meaning in EXIT_STATUSES.items()]
     table = "\n".join(["| Status | Meaning |", "|---|---|", *rows])
-    return _page("Exit status", table, f"There is one exception: {MONITORING_NOTE}", ERROR_NOTE)
+    return ["## Exit status", table, f"There is one exception: {MONITORING_NOTE}", ERROR_NOTE]
 
 
-def _json_page() -> str:
-    links = "\n".join(f"- [{name}](schemas/{name}.json)" for name in WITH_JSON)
-    return _page("JSON, YAML and metrics", _JSON, "## Schemas", links, "## Metrics", _METRICS)
+def _output_blocks() -> list[str]:
+    links = ", ".join(f"[{name}](schemas/{name}.json)" for name in WITH_JSON)
+    return ["## JSON and YAML", _JSON, "### Schemas", links, "## Metrics", _METRICS]
 
 
 def _man_page() -> str:

@@ -20,19 +20,19 @@ def run(code: str, directory: Path) -> str:
 
 
 def test_the_example_of_the_docs_runs(tmp_path: Path) -> None:
-    example = re.search(r"```python\n(.*?)```", (ROOT / "docs/how-to/library.md").read_text(), re.DOTALL)
+    example = re.search(r"```python\n(.*?)```", (ROOT / "docs/integrations.md").read_text(), re.DOTALL)
     assert example is not None
     assert len(example[1].splitlines()) <= 10
     assert run(example[1], tmp_path).startswith("OVN forwards it to api-6b9f7.prod")
 
 
 def test_the_example_of_a_query_runs(tmp_path: Path) -> None:
-    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/library.md").read_text(), re.DOTALL)
+    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/integrations.md").read_text(), re.DOTALL)
     assert run(examples[1], tmp_path) == "True found default/web-0\n"
 
 
 def test_the_example_of_sets_runs(tmp_path: Path) -> None:
-    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/library.md").read_text(), re.DOTALL)
+    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/integrations.md").read_text(), re.DOTALL)
     assert run(examples[2], tmp_path) == "[range(80, 81)]\n"
 
 

@@ -1,4 +1,4 @@
-"""docs/architecture.md names only what exists."""
+"""The architecture in docs/development.md names only what exists."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ import pytest
 import ko_tui
 
 PACKAGE = Path(ko_tui.__file__).parent
-TEXT = (PACKAGE.parent / "docs" / "architecture.md").read_text()
+PAGE = (PACKAGE.parent / "docs" / "development.md").read_text()
+TEXT = PAGE.partition("\n## Architecture\n")[2].partition("\n## ")[0]
 SPANS = sorted(set(re.findall(r"`([\w./]+)`", TEXT)) - {"ko_tui/", "pyproject.toml"})
 PATHS = [span for span in SPANS if "/" in span or span.endswith(".py")]
 NAMES = [span for span in SPANS if "." in span and span not in PATHS]

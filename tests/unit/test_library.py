@@ -1,4 +1,4 @@
-"""ko_tui.ovn as another program uses it: the example of docs/how-to/library.md, its errors, and what it imports."""
+"""ko_tui.ovn as another program uses it: the example of docs/integrations.md, its errors, and what it imports."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """What the lab takes from recordings of Kube-OVN 1.16, and every change that it makes to them.
 
-``kube_ovn/model_rows.py`` records the rows. docs/development/lab.md lists the changes.
+``kube_ovn/model_rows.py`` records the rows. docs/development.md lists the changes.
 """
 
 from __future__ import annotations

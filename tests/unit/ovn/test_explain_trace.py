@@ -208,7 +208,7 @@ def test_json_form_holds_what_its_page_promises():
             stage
         )
         assert {"explanation", "registers", "packet"} <= set(stage)
-    page = (FIXTURES.parent.parent / "docs" / "trace-json.md").read_text()
+    page = (FIXTURES.parent.parent / "docs" / "json.md").read_text()
     for name in [*form, *form["stages"][0]]:
         assert f"`{name}`" in page or f"`{name}[]`" in page, name
 

@@ -82,5 +82,5 @@ class Programs:
 def _path_in(variable: str) -> Path:
     value = os.environ.get(variable, "")
     if not value or not Path(value).exists():
-        raise LabFailed(f"{variable}={value} names no file. See docs/development/lab.md.")
+        raise LabFailed(f"{variable}={value} names no file. See docs/development.md.")
     return Path(value).resolve()
