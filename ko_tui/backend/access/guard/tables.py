@@ -108,7 +108,9 @@ DROPPING = (
 COMPLETE = frozenset(f"complete {number}" for number in range(4))
 ALL_FLOWS = "cookie=0/0"
 OWN_FLOWS = "cookie=0/-1"  # flows of ovn-controller that have no logical flow
-_SELECTOR = rf"({ALL_FLOWS}|{OWN_FLOWS}|table=\d{{1,3}}|(reg0|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}})"
+_SELECTOR = (
+    rf"({ALL_FLOWS}|{OWN_FLOWS}|table=[0-9]{{1,3}}|(reg0|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}})"
+)
 
 # The image has no nft. This requests two kinds of dumps on a socket of NETLINK_NETFILTER, and prints them in hex.
 # The first line is the reply to NFT_MSG_GETTABLE (1). Then, for IPv4, IPv6 and each table in the argument, a line has
@@ -151,15 +153,17 @@ def _read_fixed(words: str | list[str], **flags: bool) -> FixedCommand:
 
 
 _LIST_NFT_TABLES = FixedCommand((*map(re.escape, LIST_NFT_TABLES), "[a-z,]{3,30}"), in_pods=True)
+_DROPPING = FixedCommand((*map(re.escape, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}"))
 FIXED = (
     FixedCommand(NFT_LISTING, in_pods=True),
     _LIST_NFT_TABLES,
     *(_read_fixed(**row) for row in _ALLOWED["fixed"]),
-    FixedCommand((*map(re.escape, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}")),
+    _DROPPING,
 )
 SMALL_READS = (
     *map(_read_fixed, _ALLOWED["small_reads"]),
     *(_read_fixed(words, in_pods=True) for words in _ALLOWED["small_reads_in_pods"]),
+    _DROPPING,
     _LIST_NFT_TABLES,
 )
 PROBE = FixedCommand((*map(re.escape, probe.PROGRAM), *probe.ARGUMENTS), probe=True, in_pods=True)
