@@ -174,7 +174,7 @@ $(DOCS): $(STAMP)
 clean:
 	rm -rf $(VENV) $(MO) .mypy_cache .ruff_cache .pytest_cache .hypothesis dist build
 
-## make screenshots: record the pictures in docs/screens from a real terminal on a fresh lab
+## make screenshots: record the pictures in docs/screens from the demo in a real terminal
 screenshots: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.integration.e2e.screenshots docs/screens

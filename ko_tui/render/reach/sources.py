@@ -60,7 +60,7 @@ def reach_summary(results: Sequence[Reach], *, brief: bool = False) -> str:
         reached=reached,
     )
     if brief:
-        summary = tr("OVN allows {count:,} of {total:,}", count=reached, total=len(results))
+        summary = tr("{count:,} of {total:,} allowed", count=reached, total=len(results))
     elif only_ovn := sum(result.only_ovn for result in results):
         summary = tr("{text} ({count:,} on nodes that were not queried)", text=summary, count=only_ovn)
     if partly and not brief:

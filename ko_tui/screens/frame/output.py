@@ -5,15 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from ko_tui.backend.commands.whois.owners import Owner, read_index
+from ko_tui.backend.commands.whois.owners import read_index
 from ko_tui.backend.model.crashes import collecting_crashes
-from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.i18n import N_, tr
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Line, plain
 from ko_tui.screens.frame.demo_guide import note_results
-from ko_tui.screens.frame.prompt.advice import advised_command
-from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
 from ko_tui.screens.frame.text import FIND, TextScreen, line_count_text
 from ko_tui.util.escaping import one_line
@@ -24,7 +21,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.query_parser import ParsedCommand
-    from ko_tui.screens.frame.base import BaseScreen
     from ko_tui.screens.frame.links import ObjectLookup
 
 STREAM_SECONDS = 1.0
@@ -91,53 +87,3 @@ class OutputScreen(TextScreen):
     def current_object(self) -> ObjectLookup:
         text = self.copy_text()
         return lambda session: next((owner.ref for owner in read_index(session).named_in(text)), None)
-
-    def activate_line(self) -> None:
-        text = self.copy_text()
-        if advised := advised_command(text):
-            open_command_prompt(self, advised)
-            return
-        self.run_task(
-            "names",
-            lambda session, _cancel: read_index(session).named_in(text),
-            self._open,
-            label=tr("finding the object"),
-            opens_screen=True,
-        )
-
-    def _open(self, owners: Sequence[Owner]) -> None:
-        if len(owners) > 1:
-            self.app.push_screen(NamesScreen(self.mode, owners))
-        elif owners:
-            open_owner(self, owners[0])
-        else:
-            self.notices.explain_key(tr("No object for this line."))
-
-
-class NamesScreen(TextScreen):
-    """The objects of a line that names several."""
-
-    heading = N_("Choose an object")
-
-    def __init__(self, mode: str, owners: Sequence[Owner]) -> None:
-        width = max(len(owner.kind) for owner in owners)
-        super().__init__(mode, "", "\n".join(f"{owner.kind:<{width}}  {owner.name}" for owner in owners))
-        self._owners = owners
-
-    def hints(self) -> Sequence[tuple[str, str]]:
-        return (("enter", tr("open")), ("esc", tr("back")))
-
-    def activate_line(self) -> None:
-        open_owner(self, self._owners[self.view.cursor])
-
-
-def open_owner(screen: BaseScreen, owner: Owner) -> None:
-    """Open a policy, pod or Service in its list, the pods of a node, subnet or VPC, and anything else as YAML."""
-    if owner.kind in POLICY_KINDS:
-        screen.navigator.open_above("sg" if owner.kind == "SecurityGroup" else "netpol", owner.object_name)
-    elif owner.kind in ("Node", "Subnet", "Vpc"):
-        screen.navigator.open_above("pods", f"--{owner.kind.lower()} {owner.name}")
-    elif owner.key and not owner.inner:  # a secondary NIC is found by its address: the list shortens its name
-        screen.navigator.open_above("pods", owner.addresses[0] if owner.network else owner.key)
-    else:
-        screen.inspector.open_object(owner.ref)

@@ -14,7 +14,7 @@ from ko_tui.render.finding import finding_page, finding_text
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.screens.frame.age import is_old
-from ko_tui.screens.frame.demo_guide import note_results
+from ko_tui.screens.frame.demo_guide import show_hint
 from ko_tui.screens.frame.links import object_named_in
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.status.board import CHECKING, Board
@@ -101,11 +101,12 @@ class StatusScreen(OverviewScreen):
         self._draw()
 
     def show_result(self, result: Overview) -> None:
-        if self.overview is not None and _differences(result) != _differences(self.overview):
+        if self.overview is None:
+            show_hint(self)
+        elif _differences(result) != _differences(self.overview):
             self._load_changes()  # a write has probably caused or ended one
         self.trace_connections(self._show_traced)
         self._show_overview(result)
-        note_results(self, [entry.check.title for entry in self.board.problems.items])
 
     def _show_overview(self, overview: Overview) -> None:
         self.overview = overview

@@ -107,6 +107,7 @@ class StatusTablesScreen(OverviewScreen):
     """
 
     crumb = N_("tables")
+    enter_hint = N_("open")
     transient = True
     commands: ClassVar[tuple[Command, ...]] = (PAUSE, FIND)
 
@@ -133,7 +134,7 @@ class StatusTablesScreen(OverviewScreen):
         sections = health_sections(self.health, self.app.size.width)
         above = sum(len(sections[name]) for name in takewhile(lambda name: name != self.section, sections))
         heading = above + 1 if above else 0  # after an empty line
-        self.view.move_to(heading)
+        self.view.move_to(heading + 1 if above else 0)
         self.view.scroll_to(y=heading, animate=False, force=True)
 
     def show_result(self, result: Overview) -> None:

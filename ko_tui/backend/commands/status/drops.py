@@ -134,10 +134,11 @@ def next_trend(drops: RuleDrops, before: DropTrend | None, time: float) -> DropT
     average = (drops.packets - (drops.new or 0)) / drops.seconds if drops.seconds else None
     if drops.per_second is None:
         return DropTrend(drops, average=average)
-    rates = (*(before.rates if before else (0.0,)), drops.per_second)[-KEPT_RATES:]
+    was_quiet = not before.is_active if before else drops.new == drops.packets
+    first_rates = (0.0,) if was_quiet else ()
+    rates = (*(before.rates if before else first_rates), drops.per_second)[-KEPT_RATES:]
     if before and before.is_active and time - (before.since or time) < USUAL_AGE:
         return DropTrend(drops, rates, before.since, before.average if before.since else average)
-    was_quiet = not before.is_active if before else not drops.in_kernel
     return DropTrend(drops, rates, time if was_quiet else 0.0, average)
 
 

@@ -46,7 +46,7 @@ class ForeignDrop(Problem, frozen=True):
     many = N_("OpenFlow flows that OVN did not create drop packets on {count} nodes")
     evidence = "{flow}"
     advice = N_(
-        "If it was added by mistake, remove it. To list its table: "
+        "If it was added by mistake, remove it ({interrupts_block}). To list its table: "
         "ko-tui ofctl {node} dump-flows br-int table={table}"
     )
     table: int | None

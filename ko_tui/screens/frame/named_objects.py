@@ -1,0 +1,66 @@
+"""Open what a line of text names."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from ko_tui.backend.commands.whois.owners import Owner, read_index
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
+from ko_tui.i18n import N_, tr
+from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.frame.prompt.advice import advised_command
+from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
+from ko_tui.screens.frame.text import TextScreen
+
+
+def open_named(screen: BaseScreen, text: str) -> None:
+    """Put the command that a text advises on the prompt, or else open the object that it names."""
+    if advised := advised_command(text):
+        open_command_prompt(screen, advised)
+        return
+    screen.run_task(
+        "names",
+        lambda session, _cancel: read_index(session).named_in(text),
+        partial(_open_one_of, screen),
+        label=tr("finding the object"),
+        opens_screen=True,
+    )
+
+
+def _open_one_of(screen: BaseScreen, owners: Sequence[Owner]) -> None:
+    if len(owners) > 1:
+        screen.app.push_screen(NamesScreen(screen.mode, owners))
+    elif owners:
+        open_owner(screen, owners[0])
+    else:
+        screen.notices.explain_key(tr("No object for this line."))
+
+
+class NamesScreen(TextScreen):
+    """The objects of a line that names several."""
+
+    heading = N_("Choose an object")
+
+    def __init__(self, mode: str, owners: Sequence[Owner]) -> None:
+        width = max(len(owner.kind) for owner in owners)
+        super().__init__(mode, "", "\n".join(f"{owner.kind:<{width}}  {owner.name}" for owner in owners))
+        self._owners = owners
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (("enter", tr("open")), ("esc", tr("back")))
+
+    def activate_line(self) -> None:
+        open_owner(self, self._owners[self.view.cursor])
+
+
+def open_owner(screen: BaseScreen, owner: Owner) -> None:
+    """Open a policy, pod or Service in its list, the pods of a node, subnet or VPC, and anything else as YAML."""
+    if owner.kind in POLICY_KINDS:
+        screen.navigator.open_above("sg" if owner.kind == "SecurityGroup" else "netpol", owner.object_name)
+    elif owner.kind in ("Node", "Subnet", "Vpc"):
+        screen.navigator.open_above("pods", f"--{owner.kind.lower()} {owner.name}")
+    elif owner.key and not owner.inner:  # a secondary NIC is found by its address: the list shortens its name
+        screen.navigator.open_above("pods", owner.addresses[0] if owner.network else owner.key)
+    else:
+        screen.inspector.open_object(owner.ref)
