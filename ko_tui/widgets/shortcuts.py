@@ -66,7 +66,7 @@ class Shortcut(Enum):
     CHANGES = "C", N_("List all changes")
     PROBE = "p", N_("Try the connection")
     FOLLOW = "f", N_("Count real packets")
-    RECORD = "C", N_("Save it in a snapshot")
+    RECORD = "K", N_("Save it in a snapshot")
     CAPTURE = "c", N_("Capture its packets")
     LOGS = "L", N_("Follow its logs")
     OBJECT = "o", N_("Show its object as YAML")

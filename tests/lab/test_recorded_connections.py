@@ -78,7 +78,7 @@ async def test_the_trace_screen_saves_its_probe_and_counts(
             await driven.press("p")
             await driven.until(lambda: screen.result.attempt is not None)
         app.save_folder = tmp_path
-        await driven.press("C", "enter")
+        await driven.press("K", "enter")
         await driven.sees("Saved to")
     [file] = tmp_path.glob("*.kosnap")
     assert replay(file).ok is None

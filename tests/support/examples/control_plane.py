@@ -144,7 +144,7 @@ EXAMPLES = [
     Example(raft_quorum.NoServer, NB, _output(_STATUS, _STOPPED, *ALL)),
     Example(raft_quorum.NoLeader, NB, _output(_STATUS, _STOPPED, LEADER)),
     Example(raft_quorum.NoQuorum, NB, _lose_quorum),
-    Example(raft_quorum.TwoClusters, NB, _status("a4a8", "ffff")),
+    Example(raft_quorum.TwoClusters, NB, _status(r"Cluster ID: \w{4} \(\w{4}", "Cluster ID: ffff (ffff")),
     Example(raft_quorum.SplitBrain, NB, _status("Role: follower", "Role: leader")),
     Example(raft_quorum.OldLeader, NB, _status("follower\nTerm: .*", "leader\nTerm: 1")),
     Example(raft_quorum.Disagreement, NB, _status("Leader: .*", "Leader: ffff")),
