@@ -11,6 +11,8 @@ from typing import Any
 from textual.app import App, ComposeResult
 from textual.widgets import DataTable, Input
 
+from ko_tui.config import Settings
+
 
 class Rows(App[None]):
     """A DataTable whose filter is what its documentation offers: clear and add the rows that match."""
@@ -126,7 +128,7 @@ def run_pods(count: int) -> None:
 
         return Cluster(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
 
-    KoTuiApp(opened).run()
+    KoTuiApp(opened, settings=Settings(start="pods")).run()
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 from bench._builds import ROOT, export_baseline
-from bench._terminal import Pty
+from bench._terminal import AT_PODS, Pty
 from tests.support.lab.cluster import why_unavailable
 from tests.support.lab.running import RunningLab
 
@@ -30,7 +30,7 @@ class Walker:
 
     def __init__(self, folder: Path, lab: RunningLab, state: str) -> None:
         env = {**lab.environment(), "PYTHONPATH": str(folder), "KO_TUI_STATE": state, "HOME": state}
-        self.terminal = Pty([sys.executable, "-P", "-m", "ko_tui"], env=env)
+        self.terminal = Pty([sys.executable, "-P", "-m", "ko_tui", *AT_PODS], env=env)
         self.memory: list[float] = []
 
     def start(self) -> None:

@@ -10,7 +10,7 @@ import tempfile
 import time
 
 from bench._figures import line
-from bench._terminal import Pty
+from bench._terminal import AT_PODS, Pty
 from tests.support.broken_pods import STATES, BrokenPod
 from tests.support.lab.big.lab import BigLab
 from tests.support.lab.cluster import why_unavailable
@@ -57,7 +57,7 @@ def resume_worker(lab: BigLab) -> None:
 def column(lab: RunningLab, state: str) -> None:
     """Print the processor time from the start of the program to the column, and how soon it shows a lost interface."""
     env = lab.environment(KO_TUI_STATE=state, HOME=state, XDG_CACHE_HOME=state)
-    with Pty([sys.executable, "-m", "ko_tui"], size=(160, 48), env=env) as terminal:
+    with Pty([sys.executable, "-m", "ko_tui", *AT_PODS], size=(160, 48), env=env) as terminal:
 
         def row() -> str:
             return next((text for text in terminal.text().splitlines() if " client " in text), "")

@@ -8,7 +8,7 @@ from itertools import cycle
 
 from bench._figures import at_most
 from bench._meter import Meter
-from bench._terminal import Pty
+from bench._terminal import AT_PODS, Pty
 from bench.idle import MINUTE, NOW, PODS, keep_reading
 from tests.support.lab.big.lab import BigLab
 from tests.support.lab.cluster import why_unavailable
@@ -58,7 +58,7 @@ def main() -> None:
     with (
         BigLab(PODS) as lab,
         closing(Meter(lab)) as meter,
-        Pty(NOW.argv, size=(160, 48), env=meter.environment(NOW)) as terminal,
+        Pty([*NOW.argv, *AT_PODS], size=(160, 48), env=meter.environment(NOW)) as terminal,
     ):
         measure(lab, terminal)
 

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 import ko_tui
-from bench._terminal import Pty
+from bench._terminal import AT_PODS, Pty
 from tests.lab.ovn_tools.northd import running_northd
 
 PODS = 50_000
@@ -84,7 +84,7 @@ def demo_keys() -> None:
     """A cursor that moves by one row, in a trace and in a pipeline; and a key that changes nothing."""
     with tempfile.TemporaryDirectory() as state:
         env = {**QUIET_ENV, "KO_TUI_STATE": state}
-        with Pty([sys.executable, "-m", "ko_tui", "--demo"], env=env) as terminal:
+        with Pty([sys.executable, "-m", "ko_tui", "--demo", *AT_PODS], env=env) as terminal:
             terminal.wait("default")  # the list of pods
             for name, (line, words, most) in DEMO_SCREENS.items():
                 terminal.settle(1)

@@ -21,6 +21,7 @@ from ko_tui.backend.access.source import ExecResult, PodRef
 from ko_tui.backend.model.flows.logical import logical_flows
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
+from ko_tui.config import Settings
 from ko_tui.ovn.verdict import Verdict
 from tests.integration.screens.conftest import Driven, own_files
 from tests.integration.source_lab import opened
@@ -206,7 +207,10 @@ def test_lost_nodes_are_not_waited_for(left: RunningLab) -> None:
 async def test_the_status_screen(left: RunningLab) -> None:
     messages: list[Any] = []
     with opened(left) as source:
-        app = KoTuiApp(lambda: Cluster(source, SessionOptions(kube_ovn_namespace=NAMESPACE)))
+        app = KoTuiApp(
+            lambda: Cluster(source, SessionOptions(kube_ovn_namespace=NAMESPACE)),
+            settings=Settings(start="pods"),
+        )
         async with app.run_test(size=(140, 40), message_hook=messages.append) as pilot:
             driven = Driven(app, pilot, messages)
             await driven.press("1")

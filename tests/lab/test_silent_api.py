@@ -9,6 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube import api_client
 from ko_tui.backend.access.kube.stall import StallDetector
+from ko_tui.config import Settings
 from ko_tui.screens.frame import error_banner, title_line
 from tests.integration.screens.conftest import Driven, own_files
 from tests.integration.source_lab import opened
@@ -38,7 +39,10 @@ async def test_the_screen_says_so_until_it_answers(
     monkeypatch.setattr(title_line, "TICK_SECONDS", 0.1)
     fault = own_api.faults.add("hang", path="/nodes")
     with opened(own_api) as source:
-        app = KoTuiApp(lambda: Cluster(source, SessionOptions(kube_ovn_namespace="kube-system")))
+        app = KoTuiApp(
+            lambda: Cluster(source, SessionOptions(kube_ovn_namespace="kube-system")),
+            settings=Settings(start="pods"),
+        )
         async with app.run_test(size=(80, 24)) as pilot:
             driven = Driven(app, pilot, [])
             await driven.sees("The API server has not responded for", "still waiting.", "ctrl+c stops")

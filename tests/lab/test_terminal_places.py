@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.lab, pytest.mark.skipif(bool(why_unav
 @pytest.mark.slow
 def test_the_reply_is_one_key_away(running_lab: RunningLab, tmp_path: Path) -> None:
     with Terminal(PROGRAM, tmp_path, width=160, height=48, environment=running_lab.environment()) as terminal:
-        terminal.wait(" items", "client")
+        terminal.wait("Dropping now")
         terminal.keys(":")
         terminal.type("trace default/client default/web-1 tcp 8080")
         terminal.keys("Enter")
@@ -26,7 +26,7 @@ def test_the_reply_is_one_key_away(running_lab: RunningLab, tmp_path: Path) -> N
 
 def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp_path: Path) -> None:
     with Terminal(PROGRAM, tmp_path, environment=running_lab.environment()) as terminal:
-        terminal.wait(" items", "client")
+        terminal.wait("Dropping now")
         terminal.keys(":")
         terminal.type("console")
         terminal.keys("Enter")
@@ -53,13 +53,13 @@ def test_a_dashboard_takes_no_acting_keys(running_lab: RunningLab, tmp_path: Pat
     command = [*PROGRAM, "--dashboard"]
     with Terminal(command, tmp_path, width=120, height=40, environment=running_lab.environment()) as terminal:
         terminal.wait("Databases", "NB 3/3", "Nodes")
-        terminal.keys("2", ":", "6")
-        assert "Status" in terminal.wait("6 is turned off").splitlines()[0]
+        terminal.keys("2", ":", "4")
+        assert "Status" in terminal.wait("4 is turned off").splitlines()[0]
 
 
 def test_a_poor_terminal_gets_plain_signs(running_lab: RunningLab, tmp_path: Path) -> None:
     poor = {**running_lab.environment(), "LANG": "C", "LC_ALL": "C", "NO_COLOR": "1"}
     with Terminal(PROGRAM, tmp_path, environment=poor) as terminal:
-        shown = terminal.wait(" items", "client")
+        shown = terminal.wait("Dropping now")
         drawn = [line for line in shown.splitlines() if "hostile" not in line]
         assert all(character.isascii() for line in drawn for character in line)

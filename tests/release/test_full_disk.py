@@ -156,8 +156,8 @@ def test_the_program_lives(running_lab: RunningLab, tmp_path: Path) -> None:
     command = small_disk(disk, "32k", FILL, [*PROGRAM, *cluster(running_lab)])
     environment = running_lab.environment(XDG_STATE_HOME=str(disk), PYTHONPATH=str(ROOT))
     with Terminal(command, tmp_path, width=140, height=30, environment=environment) as terminal:
-        terminal.wait("default", "client", "live", "The audit log")  # else it may replace the next message
-        terminal.type(":save pods.txt")
+        terminal.wait("Dropping now", "live", "The audit log")  # else it may replace the next message
+        terminal.type(":save status.txt")
         terminal.keys("Enter")
         terminal.wait("Cannot write (No space left on device)", "Choose another with :save FILE")
         terminal.keys("y")

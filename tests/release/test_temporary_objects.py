@@ -169,7 +169,7 @@ def test_the_screen_tells_of_a_killed_run_and_perf_cleans_up_when_the_terminal_i
     save(gone)
     argv = [*PROGRAM, "--kubeconfig", str(lab.kubeconfig), "--context", "admin", "--allow-write"]
     with Terminal(argv, tmp_path, width=120, height=40) as terminal:
-        terminal.wait("Leftover objects", "2026-01-02T03:04:05Z", "10.16.0.10")
+        terminal.wait("Leftover objects", "2026-01-02T03:04:05Z", "NB 3/3")
     with Terminal([*argv, "perf"], tmp_path, width=120, height=40) as terminal:
         terminal.wait("Creates 4 pods and 1 Service", "Type perf to continue")
         assert ours(lab) == []

@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.access.kube.watch import Backoff
+from ko_tui.config import Settings
 from ko_tui.screens.pods.screen import PodsScreen
 from tests.integration.screens.conftest import Driven
 from tests.support.lab.handle import ApiOnlyLab
@@ -28,7 +29,10 @@ async def pods_screen(
     target = load_kubeconfig(kubeconfig or str(lab.kubeconfig), {}).target(context, None)
     source = LiveSource(target, environment={}, backoff=QUICK)
     messages: list[Any] = []
-    app = KoTuiApp(lambda: Cluster(source, SessionOptions(kube_ovn_namespace="kube-system")))
+    app = KoTuiApp(
+        lambda: Cluster(source, SessionOptions(kube_ovn_namespace="kube-system")),
+        settings=Settings(start="pods"),
+    )
     async with app.run_test(size=(120, 30), message_hook=messages.append) as pilot:
         driven = Driven(app, pilot, messages)
         await driven.sees("live", "client")

@@ -20,7 +20,9 @@ def needs_tmux() -> None:
 
 def compose(terminal: Terminal) -> str:
     """Choose default/client, trace to the web Service, read the result."""
-    terminal.wait("default", "client", "10.16.0.10")
+    terminal.wait("Dropping now")
+    terminal.keys("2")
+    terminal.wait("NAMESPACE", "client")
     terminal.keys("/")
     terminal.type("client")
     terminal.wait("› /client", "1 of ")

@@ -54,7 +54,7 @@ def ended(pid: int) -> Callable[[], bool]:
 def test_a_closed_terminal_ends_it(tmp_path: Path, command: list[str]) -> None:
     """Also when nobody hands on the signal: only the terminal is gone then."""
     with Terminal(command, tmp_path) as terminal:
-        terminal.wait("default", "client", "snapshot")
+        terminal.wait("Dropping now", "snapshot")
         pid = program_of(terminal, tmp_path)
     until(ended(pid), "the program to end")
 
@@ -62,7 +62,7 @@ def test_a_closed_terminal_ends_it(tmp_path: Path, command: list[str]) -> None:
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 def test_a_terminating_signal_restores_the_terminal(tmp_path: Path, number: signal.Signals) -> None:
     with Terminal(DEMO, tmp_path) as terminal:
-        terminal.wait("default", "client", "snapshot")
+        terminal.wait("Dropping now", "snapshot")
         os.kill(program_of(terminal, tmp_path), number)
         screen = terminal.wait(f"ended with status {128 + number}")
         assert "Traceback" not in screen
@@ -73,7 +73,7 @@ def test_a_closed_terminal_ends_it_while_it_is_suspended(tmp_path: Path) -> None
     with Terminal(["sh", "-i"], tmp_path) as terminal:
         terminal.type(shlex.join(DEMO))
         terminal.keys("Enter")
-        terminal.wait("default", "client", "snapshot")
+        terminal.wait("Dropping now", "snapshot")
         terminal.keys("C-z")
         terminal.wait("Stopped")
         pid = program_of(terminal, tmp_path)
@@ -85,7 +85,7 @@ def test_suspended_and_brought_back(tmp_path: Path) -> None:
     with Terminal([shell, "--norc", "-i"], tmp_path) as terminal:
         terminal.type(f"PS1='shell> '; {shlex.join(DEMO)}")
         terminal.keys("Enter")
-        terminal.wait("default", "client", "snapshot")
+        terminal.wait("Dropping now", "snapshot")
         terminal.keys("C-z")
         terminal.wait("shell> ", "Stopped")
         terminal.type("stty -a | grep -o ' -*icanon' ; echo told")
@@ -93,7 +93,7 @@ def test_suspended_and_brought_back(tmp_path: Path) -> None:
         assert " icanon" in terminal.wait("\ntold"), "lines are edited by the terminal again"
         terminal.type("fg")
         terminal.keys("Enter")
-        terminal.wait("default", "client", "snapshot")
+        terminal.wait("Dropping now", "snapshot")
         terminal.keys("4")
         terminal.wait("Subnet ovn-default")
         terminal.resize(100, 30)

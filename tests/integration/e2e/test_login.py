@@ -37,7 +37,7 @@ def logged_in(lab: ApiOnlyLab, home: Path, *options: str) -> Iterator[Pseudoterm
         terminal.until(lambda screen: "Code 1:" in screen)
         assert ALTERNATE_SCREEN not in terminal.written
         terminal.type(b"42\n")
-        terminal.until(lambda screen: " ago" in screen or "client" in screen)
+        terminal.until(lambda screen: " ago" in screen or "Dropping now" in screen)
         yield terminal
 
 

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.e2e
 
 def test_the_demo_needs_nothing(tmp_path: Path) -> None:
     with Terminal([*PROGRAM, "--demo"], tmp_path) as terminal:
-        terminal.wait("default", "client", "snapshot", "Fault 1 of 5")
+        terminal.wait("Dropping now", "snapshot", "Fault 1 of 5")
         compose(terminal)
         terminal.keys("j")
         terminal.wait("lr_in_ip_routing", "the longest prefix wins")

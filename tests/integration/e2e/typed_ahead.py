@@ -26,13 +26,8 @@ JOURNEYS = (
         ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Delivered"),
         ("j", "lr_in_ip_routing"),
     ),
-<<<<<<< HEAD
-    (("R", "ingress(dp="), ("\x1b", "Allowed"), ("\x1b", "/web-1")),
-    (("\x1b", "49 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", " cell ")),
-=======
     (("R", "ingress(dp="), ("\x1b", "Delivered"), ("\x1b", "/web-1")),
-    (("\x1b", "49 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", "enter details")),
->>>>>>> saved
+    (("\x1b", "49 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", " cell ")),
     (
         ("?", "help"),
         ("\x1b", "49 items"),
@@ -67,6 +62,8 @@ def misled(directory: Path, run: Callable[[Sequence[str]], NoReturn] = start) ->
     ):
         for terminal in (slow, fast):
             terminal.until(lambda text: "Fault 1 of 5" in text)
+            terminal.type(b"2")
+            terminal.until(lambda text: "49 items" in text)
         for journey in JOURNEYS:
             keys = "".join(keys for keys, _ in journey)
             fast.type(keys.encode())

@@ -24,6 +24,6 @@ async def test_a_key_without_effect_says_why_and_the_guide_returns(running: Runn
         await driven.press("x")
         await driven.sees("x has no effect on this screen.")
         await driven.press("9")
-        await driven.sees("The tabs are 1 to 8.")
+        await driven.sees("The tabs are 1 to 4.")
         await driven.press("k", "j")
         await driven.sees("Fault 1 of 5")

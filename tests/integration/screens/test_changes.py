@@ -37,11 +37,11 @@ async def test_changes_with_their_effect(running: Running, size: tuple[int, int]
         await driven.type("8080")
         await driven.press("enter", "d")
         await driven.sees("ingress rule 1 now allows TCP 8080, no longer TCP 80", "loses 1 caller (TCP 80)")
-        await driven.press("down", "enter")
+        await driven.press("down")
         assert driven.app.screen.pane.display, "the details follow the cursor"
         await driven.press("tab", "escape")
         assert not driven.app.screen.pane.display, "closed by one Esc"
-        await driven.press("up", "o")
+        await driven.press("up", "enter", "enter")
         await driven.sees("kind: NetworkPolicy")
         await driven.press("escape", "escape", "z")
         await driven.sees("job-1")

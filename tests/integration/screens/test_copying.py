@@ -97,7 +97,7 @@ async def test_a_command_is_read_and_copied_whole(running: Running, size: tuple[
 
 
 async def test_keys_can_be_changed_and_help_shows_the_new_one(running: Running) -> None:
-    async with running((100, 40), settings=Settings(keys={"why": "K"})) as driven:
+    async with running((100, 40), settings=Settings(start="pods", keys={"why": "K"})) as driven:
         await driven.sees(" K why")
         await driven.press("K")
         await driven.sees("› why ")
@@ -120,7 +120,7 @@ async def test_a_chosen_theme_is_kept_until_the_configuration_names_another(runn
         await driven.sees("Theme: nord")
     async with running() as driven:
         assert driven.app.theme == "nord"
-    async with running(settings=Settings(theme="ko-day")) as driven:
+    async with running(settings=Settings(start="pods", theme="ko-day")) as driven:
         assert driven.app.theme == "ko-day"
 
 

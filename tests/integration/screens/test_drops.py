@@ -24,7 +24,7 @@ STARTS = Settings(start="drops")
 @drives("go.drops", "drops.unfold", "drops.filter", "app.back")
 async def test_the_table_hides_routine_drops_until_asked(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
-        await driven.press("7")
+        await driven.command("drops")
         await driven.sees("TOTAL", "port security: address", "Pod default/multi", "routine ones hidden")
         screen = driven.app.screen
         assert isinstance(screen, DropsScreen) and not any(drop.routine for drop in screen.table.rows)
@@ -78,7 +78,7 @@ async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> N
 async def test_a_trace_from_a_drop_has_nothing_of_the_trace_before(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")
-        await driven.press("7")
+        await driven.command("drops")
         await driven.sees("port security: address")
         table = driven.app.screen.table
         table.move_to([drop.owner_label for drop in table.shown()].index("Pod default/dhcp-pod"))
@@ -149,7 +149,7 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
         looks = counting.looks
         screen.loader.refresh()
         assert counting.looks == looks and not screen.tasks
-        await driven.press("7")
+        await driven.command("drops")
         await driven.until(lambda: counting.looks > looks)
 
 

@@ -167,7 +167,9 @@ async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Run
 
 @drives("app.help", "text.filter")
 async def test_help_lists_the_current_keys(running: Running) -> None:
-    async with running((120, 40), open_session=open_model, settings=Settings(keys={"raw": "X"})) as driven:
+    async with running(
+        (120, 40), open_session=open_model, settings=Settings(start="pods", keys={"raw": "X"})
+    ) as driven:
         await driven.press("question_mark")
         summaries = [command.summary for command in PodsScreen.commands if command.shortcut]
         await driven.sees("X Raw output", *summaries)
@@ -203,7 +205,7 @@ async def test_y_copies_the_line_under_the_cursor(running: Running, tmp_path: Pa
 
 
 async def test_a_long_error_can_be_copied_and_a_short_one_is_a_line(running: Running, tmp_path: Path) -> None:
-    async with running(open_session=open_model, settings=Settings(clipboard="file")) as driven:
+    async with running(open_session=open_model, settings=Settings(start="pods", clipboard="file")) as driven:
         driven.app.screen.notices.show_error(UsageError("Nothing [/foo] fits.", "Name another."))
         await driven.sees("Nothing [/foo] fits. Name another.", "coredns")
         command = "kubectl exec " + "'[/foo]' " * 40
@@ -311,7 +313,7 @@ def test_keys_get_the_names_of_textual() -> None:
 @drives("pods.capture")
 async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
     async with running(
-        (120, 40), open_session=open_model, settings=Settings(keys={"capture": "t"})
+        (120, 40), open_session=open_model, settings=Settings(start="pods", keys={"capture": "t"})
     ) as driven:
         await driven.until(lambda: [n for n in driven.app._notifications if "is assigned" in n.message])
         await driven.press("t")
@@ -357,7 +359,7 @@ def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -
     settings = tmp_path / "config.toml"
     settings.write_text("mouse = false")
     with Terminal([*PROGRAM, ON_MODEL, "--config", str(settings)], tmp_path) as terminal:
-        terminal.wait("client", "snapshot")
+        terminal.wait("Problems", "snapshot")
         assert terminal.flag("mouse_any_flag") == "0"
         terminal.type(":mouse")
         terminal.keys("Enter")

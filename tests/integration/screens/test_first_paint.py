@@ -70,7 +70,7 @@ async def test_style_sheets_are_read_once(
 ) -> None:
     again: list[Stylesheet] = []
     monkeypatch.setattr(Stylesheet, "reparse", lambda sheet: again.append(sheet))
-    async with running(settings=Settings(theme=theme)) as driven:
+    async with running(settings=Settings(start="pods", theme=theme)) as driven:
         assert again == []
         assert driven.app.theme == {"ansi": "ansi-dark"}.get(theme, theme)
         name = f"-theme-{driven.app.theme}"

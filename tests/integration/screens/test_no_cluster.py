@@ -11,6 +11,7 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.config import Settings
 from tests.integration.screens.conftest import TIMING, Driven, open_demo, unfolded
 
 
@@ -23,7 +24,7 @@ async def test_the_whole_reason_is_on_the_screen(
     size: tuple[int, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("KUBECONFIG", "/nonexistent/" + "config" * 12)
-    app = KoTuiApp(nothing, timing=TIMING)
+    app = KoTuiApp(nothing, settings=Settings(start="pods"), timing=TIMING)
     async with app.run_test(size=size) as pilot:
         driven = Driven(app, pilot, [])
 
@@ -45,7 +46,7 @@ async def test_the_whole_reason_is_on_the_screen(
 
 async def test_every_place_says_why_there_is_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KUBECONFIG", "/nonexistent/kubeconfig")
-    app = KoTuiApp(nothing, timing=TIMING)
+    app = KoTuiApp(nothing, settings=Settings(start="pods"), timing=TIMING)
     async with app.run_test(size=(80, 24)) as pilot:
         driven = Driven(app, pilot, [])
         for place in "1234689":
@@ -58,7 +59,7 @@ async def test_every_place_says_why_there_is_nothing(monkeypatch: pytest.MonkeyP
 
 async def test_a_cluster_that_answers_after_all_gets_its_name() -> None:
     answers = iter((nothing, open_demo))
-    app = KoTuiApp(lambda: next(answers)(), timing=TIMING)
+    app = KoTuiApp(lambda: next(answers)(), settings=Settings(start="pods"), timing=TIMING)
     async with app.run_test(size=(80, 24)) as pilot:
         driven = Driven(app, pilot, [])
         await driven.sees("no cluster")
@@ -77,7 +78,9 @@ async def test_a_server_that_refuses_is_not_called_late(
         " users: [{name: u, user: {token: t}}], contexts: [{name: c, context: {cluster: k, user: u}}]}"
     )
     monkeypatch.setenv("KUBECONFIG", str(path))
-    async with KoTuiApp(nothing, timing=TIMING).run_test(size=(100, 30)) as pilot:
+    async with KoTuiApp(nothing, settings=Settings(start="pods"), timing=TIMING).run_test(
+        size=(100, 30)
+    ) as pilot:
         driven = Driven(pilot.app, pilot, [])  # type: ignore[arg-type]
         await driven.sees("The API server cannot be reached", "Connection refused")
         assert "in time" not in driven.text()

@@ -6,6 +6,7 @@ import re
 
 import pytest
 
+from ko_tui.config import Settings
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.pods.screen import PodsScreen
 from ko_tui.screens.registry import every_command
@@ -147,7 +148,7 @@ async def test_another_context_starts_every_place_anew() -> None:
         asked.append(name)
         return lambda: open_recorded(kind="snapshot")
 
-    app = KoTuiApp(open_recorded, reopen=reopen, timing=TIMING)
+    app = KoTuiApp(open_recorded, reopen=reopen, settings=Settings(start="pods"), timing=TIMING)
     async with app.run_test(size=(80, 24)) as pilot:
         driven = Driven(app, pilot, [])
         await driven.until(lambda: getattr(app.screen, "taken_at", 0))

@@ -111,7 +111,9 @@ async def test_a_narrow_list_has_whole_states_and_counts_items(
     running: Running, lang: str, count: str
 ) -> None:
     """The list has Services too: their endpoints are something else."""
-    async with running((80, 24), open_session=open_model, settings=Settings(lang=lang)) as driven:
+    async with running(
+        (80, 24), open_session=open_model, settings=Settings(start="pods", lang=lang)
+    ) as driven:
         lines = driven.text().splitlines()
         assert count in lines[1]
         ended = next(line for line in lines if " completed " in line)
@@ -470,7 +472,9 @@ def test_selectors(selector: Any, fits: bool) -> None:
 @drives("app.namespace", "go.pods")
 async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running: Running) -> None:
     aliases = {"clients": "pods -l role=client"}
-    async with running((80, 24), open_session=open_model, settings=Settings(aliases=aliases)) as driven:
+    async with running(
+        (80, 24), open_session=open_model, settings=Settings(start="pods", aliases=aliases)
+    ) as driven:
         table = screen_of(driven).table
 
         async def shows(line: str, *keys: str) -> None:

@@ -99,7 +99,9 @@ async def test_looks_without_colours(
 @pytest.mark.slow
 async def test_looks_in_chinese(running: Running, snapshot: SnapshotAssertion) -> None:
     """Characters of two cells: columns stand below their titles, and the key bar ends with a whole word."""
-    async with running((80, 24), open_session=open_demo, settings=Settings(lang="zh")) as driven:
+    async with running(
+        (80, 24), open_session=open_demo, settings=Settings(start="pods", lang="zh")
+    ) as driven:
         pictures = Pictures(driven, snapshot)
         await every_place(pictures)
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")

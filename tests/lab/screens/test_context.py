@@ -10,6 +10,7 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.config import Settings
 from tests.integration.screens.conftest import TIMING, Driven
 from tests.integration.screens.driving import drives
 from tests.support.lab.running import RunningLab
@@ -23,7 +24,7 @@ async def test_another_context_is_completed_checked_and_opened(running_lab: Runn
         options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context=context)
         return lambda: open_session(options)
 
-    app = KoTuiApp(opener("admin"), reopen=opener, timing=TIMING)
+    app = KoTuiApp(opener("admin"), reopen=opener, settings=Settings(start="pods"), timing=TIMING)
     async with app.run_test(size=(80, 24)) as pilot:
         driven = Driven(app, pilot, [])
         await driven.sees("admin › Pods", "client")

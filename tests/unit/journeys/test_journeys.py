@@ -36,6 +36,7 @@ DROPPED = ":trace default/server prod/api-6b9f7 tcp 80"
 JOURNEYS = {
     "status": Journey(("1", "down"), "StatusScreen"),
     "status-tables": Journey(("1", "up", "enter"), "StatusTablesScreen"),
+    "node-pods": Journey(("1", "up", "right", "right", "enter", "enter"), "PodsScreen"),
     "pods": Journey(("2", "down"), "PodsScreen"),
     "pod-groups": Journey(("B",), "PodsScreen"),
     "trace": Journey(("3",), "BuilderScreen"),
@@ -47,8 +48,8 @@ JOURNEYS = {
     "pipeline-tables": Journey((":lflow ovn-default",), "FlowsScreen"),
     "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),
     "reach-pod": Journey((":reach prod/api-6b9f7 tcp 80",), "ReachScreen"),
-    "changes": Journey(("6", "down"), "ChangesScreen"),
-    "drops": Journey(("7", "down"), "DropsScreen"),
+    "changes": Journey(("1", "C", "down"), "ChangesScreen"),
+    "drops": Journey(("1", "D", "down"), "DropsScreen"),
     "openflow": Journey((":openflow",), "OpenFlowScreen"),
     "node-flows": Journey((":openflow kube-ovn-worker",), "NodeFlowsScreen"),
     "console": Journey((":nbctl show",), "ConsoleScreen"),
