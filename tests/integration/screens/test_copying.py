@@ -97,9 +97,9 @@ async def test_a_command_is_read_and_copied_whole(running: Running, size: tuple[
 
 
 async def test_keys_can_be_changed_and_help_shows_the_new_one(running: Running) -> None:
-    async with running((100, 40), settings=Settings(start="pods", keys={"why": "K"})) as driven:
-        await driven.sees(" K why")
-        await driven.press("K")
+    async with running((100, 40), settings=Settings(start="pods", keys={"why": "X"})) as driven:
+        await driven.sees(" X why")
+        await driven.press("X")
         await driven.sees("› why ")
 
 
