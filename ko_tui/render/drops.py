@@ -152,6 +152,8 @@ def rate_text(drops: RuleDrops) -> str:
     """Return the packets per second since the previous reading; "" at the first one."""
     if drops.per_second is None:
         return ""
+    if 0 < drops.per_second < 0.1:
+        return "<0.1/s"
     return (
         f"{drops.per_second:.1f}/s" if drops.new and drops.per_second < 10 else f"{drops.per_second:,.0f}/s"
     )

@@ -23,10 +23,10 @@ Line = Sequence[Piece]
 
 
 def with_unknown(text: str, unknown: int, count: int) -> str:
-    """Return a result such as ``3 of 9 can connect`` with the number of unknown cases: ``, 2 unknown``."""
+    """Return a result such as ``3 of 9 can connect`` with the number of unknown cases: ``, 2 not checked``."""
     if unknown and unknown == count:
-        return tr("unknown for all {count:,}", count=count)
-    return tr("{text}, {unknown:,} unknown", text=text, unknown=unknown) if unknown else text
+        return tr("not checked for all {count:,}", count=count)
+    return tr("{text}, {unknown:,} not checked", text=text, unknown=unknown) if unknown else text
 
 
 def plain(line: Line) -> str:

@@ -36,6 +36,7 @@ _SCREENS = _MODE_SCREENS | {
     "reached": "pods.sources:ReachScreen",
     "logical flows": "flows.logical:FlowsScreen",
     "node flows": "flows.openflow:NodeFlowsScreen",
+    "names": "frame.output:NamesScreen",
     "text": "frame.text:TextScreen",
     "output": "frame.output:OutputScreen",
     "repairs": "trace.repairs:RepairsScreen",

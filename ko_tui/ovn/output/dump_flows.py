@@ -27,6 +27,7 @@ _AGES = regex(
     r"^(?:(?:idle_age|hard_age|idle_timeout|hard_timeout|importance|send_flow_rem|reset_counts)(?:=\d+)?, ?)*"
 )
 _PRIORITY = regex(r"^priority=(\d+),?")
+_PROTOCOL = regex(r"(?:^|,)(tcp|udp|sctp|icmp)6?(?:,|$)")
 _KEY = regex(r"\b(metadata|reg1[45])=(0x[0-9a-f]+|\d+)\b(?!/)")
 
 
@@ -54,6 +55,12 @@ class OpenFlow(Struct, frozen=True):
 def logical_keys(match: str) -> dict[str, int]:
     """Return the tunnel keys that a match names: ``metadata`` the datapath's, ``reg14`` and ``reg15`` the ports'."""
     return {name: int(key, 0) for name, key in _KEY.findall(match)}
+
+
+def matched_protocol(match: str) -> str:
+    """Return "tcp", "udp", "sctp" or "icmp" if a match requires that protocol in either IP family; otherwise ""."""
+    protocol = _PROTOCOL.search(match)
+    return protocol[1] if protocol else ""
 
 
 def parse_line(line: str) -> OpenFlow:

@@ -88,6 +88,11 @@ class StatusModel:
         now = self.assessment.overview.time
         return [last_hour.change_row(change, now, width) for change in self.listed_changes]
 
+    def changes_title(self) -> str:
+        """Return the title of these rows, with what they leave out."""
+        is_partial = self.changes is not None and self.changes.lacks_bindings
+        return tr("Changed, without port bindings") if is_partial else tr("Changed")
+
     def no_changes(self) -> Line:
         """Return the line that is shown in place of these rows."""
         return signed("info", tr("No changes in the log.") if self.changes else tr("The log was not read."))

@@ -93,7 +93,7 @@ def tile(name: str, assessment: Assessment, width: int, height: int, *, old: boo
     lines = _tile_lines(name, assessment, width, height)
     is_unchecked = any(line[0] == sign("unknown") for line in lines)
     if height < SUMMARY_ROWS:
-        lines = sorted(lines[:SUMMARY_ROWS], key=_urgency)
+        lines = [_single_row(name, lines[:SUMMARY_ROWS])]
     lines = [fitted(line, width) for line in lines[:height]]
     if old:
         return Tile([_faded(line) for line in lines], "unknown", "")
@@ -103,6 +103,14 @@ def tile(name: str, assessment: Assessment, width: int, height: int, *, old: boo
     state = worst(str(problem.severity) for problem in problems)
     # The rows do not count every kind of problem, so they may all have ticks.
     return Tile(lines, state, f"{sign(state)[0]} {footer}" if state == "critical" else footer)
+
+
+def _single_row(name: str, lines: Sequence[Line]) -> Line:
+    """Return the worst row of a tile; for healthy databases, both."""
+    if name == "databases" and [line[0] for line in lines[:2]] == [sign("ok")] * 2:
+        north, south = (line[1] for line in lines[:2])
+        return [sign("ok"), north, (" ", ""), south]
+    return min(lines, key=_urgency)
 
 
 def _urgency(line: Line) -> int:

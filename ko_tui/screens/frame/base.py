@@ -97,14 +97,8 @@ class BaseScreen(ContentScreen):
         return self.prompt.hints()
 
     def activate_line(self) -> None:
-        """Handle Enter on the current line. By default, open what it names."""
-        from ko_tui.screens.frame.named_objects import open_named  # it imports the backend
-
-        view = self.list_view()
-        if view is None or not view.line_count() or self.ko.dashboard:
-            self.notices.explain_key(tr("This line cannot be opened."))
-        else:
-            open_named(self, view.copied(view.cursor))
+        """Handle Enter on the current line. Most screens open its object."""
+        self.notices.explain_key(tr("This line cannot be opened."))
 
     def prompt_submitted(self, sign: str, text: str) -> None:
         """Handle the text of a prompt that the screen opened with its own ``sign``."""

@@ -7,15 +7,18 @@ from functools import partial
 
 from ko_tui.backend.commands.whois.owners import Owner, read_index
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import tr
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.prompt.advice import advised_command
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
-from ko_tui.screens.frame.text import TextScreen
+from ko_tui.screens.registry import make_screen
 
 
 def open_named(screen: BaseScreen, text: str) -> None:
     """Put the command that a text advises on the prompt, or else open the object that it names."""
+    if screen.ko.dashboard:
+        screen.notices.explain_key(tr("This line cannot be opened."))
+        return
     if advised := advised_command(text):
         open_command_prompt(screen, advised)
         return
@@ -30,28 +33,11 @@ def open_named(screen: BaseScreen, text: str) -> None:
 
 def _open_one_of(screen: BaseScreen, owners: Sequence[Owner]) -> None:
     if len(owners) > 1:
-        screen.app.push_screen(NamesScreen(screen.mode, owners))
+        screen.app.push_screen(make_screen("names", screen.mode, owners))
     elif owners:
         open_owner(screen, owners[0])
     else:
         screen.notices.explain_key(tr("No object for this line."))
-
-
-class NamesScreen(TextScreen):
-    """The objects of a line that names several."""
-
-    heading = N_("Choose an object")
-
-    def __init__(self, mode: str, owners: Sequence[Owner]) -> None:
-        width = max(len(owner.kind) for owner in owners)
-        super().__init__(mode, "", "\n".join(f"{owner.kind:<{width}}  {owner.name}" for owner in owners))
-        self._owners = owners
-
-    def hints(self) -> Sequence[tuple[str, str]]:
-        return (("enter", tr("open")), ("esc", tr("back")))
-
-    def activate_line(self) -> None:
-        open_owner(self, self._owners[self.view.cursor])
 
 
 def open_owner(screen: BaseScreen, owner: Owner) -> None:

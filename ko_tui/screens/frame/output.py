@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from ko_tui.backend.commands.whois.owners import read_index
+from ko_tui.backend.commands.whois.owners import Owner, read_index
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.i18n import N_, tr
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Line, plain
 from ko_tui.screens.frame.demo_guide import note_results
+from ko_tui.screens.frame.named_objects import open_owner
 from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
 from ko_tui.screens.frame.text import FIND, TextScreen, line_count_text
 from ko_tui.util.escaping import one_line
@@ -87,3 +88,20 @@ class OutputScreen(TextScreen):
     def current_object(self) -> ObjectLookup:
         text = self.copy_text()
         return lambda session: next((owner.ref for owner in read_index(session).named_in(text)), None)
+
+
+class NamesScreen(TextScreen):
+    """The objects of a line that names several."""
+
+    heading = N_("Choose an object")
+
+    def __init__(self, mode: str, owners: Sequence[Owner]) -> None:
+        width = max(len(owner.kind) for owner in owners)
+        super().__init__(mode, "", "\n".join(f"{owner.kind:<{width}}  {owner.name}" for owner in owners))
+        self._owners = owners
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (("enter", tr("open")), ("esc", tr("back")))
+
+    def activate_line(self) -> None:
+        open_owner(self, self._owners[self.view.cursor])

@@ -45,6 +45,11 @@ class TextScreen(BaseScreen):
         self.language = language
         self.lines = lines
 
+    def activate_line(self) -> None:
+        from ko_tui.screens.frame.named_objects import open_named  # not before the first paint
+
+        open_named(self, self.copy_text())
+
     def body(self) -> Iterable[Widget]:
         view = TextView(id="text")
         if self.lines is not None:

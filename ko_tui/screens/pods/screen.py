@@ -290,6 +290,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def on_screen_resume(self) -> None:
         self.state_reader.use_shared_traces()
+        show_hint(self)
 
     def update_title(self) -> None:
         if self.updates.live:

@@ -135,6 +135,8 @@ class Board(Vertical):
         if self.model is not None and part.size:
             rows = self.model.change_rows(self.changes.text_width)
             self.changes.show_blocks([[row] for row in rows], self.model.no_changes())
+            panel = part.query_ancestor(Panel)
+            panel.set_titles(self.model.changes_title(), panel.titles[1])
 
     def _draw_trends(self, part: StatusPart) -> None:
         if self.model is not None and part.size:

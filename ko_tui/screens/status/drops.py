@@ -181,7 +181,7 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             self.notices.warn(tr("Rules and objects are not shown: {why}", why=report.rules_error))
         elif is_first and (unread := [finding for finding in report.unread if "tools" in finding.facts]):
             self.notices.warn(unread[0].title)
-        elif is_first and (summary := top_rule(self.table.rows)):
+        elif is_first and not self._selected and (summary := top_rule(self.table.rows)):
             self.notices.show(summary)
         elif is_first_rate and not report.dropped:
             self.notices.show(uncounted_text())

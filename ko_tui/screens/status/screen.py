@@ -89,8 +89,11 @@ class StatusScreen(OverviewScreen):
 
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
-        if fresh or now() - self._changes_read_at > CHANGE_SECONDS:
+        if self.overview is not None and (fresh or now() - self._changes_read_at > CHANGE_SECONDS):
             self._load_changes()
+
+    def on_screen_resume(self) -> None:
+        show_hint(self)
 
     def _load_changes(self) -> None:
         self._changes_read_at = now()
@@ -103,7 +106,7 @@ class StatusScreen(OverviewScreen):
     def show_result(self, result: Overview) -> None:
         if self.overview is None:
             show_hint(self)
-        elif _differences(result) != _differences(self.overview):
+        if self.overview is None or _problems(result) != _problems(self.overview):
             self._load_changes()  # a write has probably caused or ended one
         self.trace_connections(self._show_traced)
         self._show_overview(result)
@@ -213,9 +216,9 @@ class StatusScreen(OverviewScreen):
         return "\n".join([*map(plain, lines), "", *map(finding_text, extra)])
 
 
-def _differences(overview: Overview) -> set[Hashable]:
+def _problems(overview: Overview) -> set[Hashable]:
     health = overview.health
-    return {difference.identity for difference in health.differences} if health else set()
+    return {problem.identity for problem in health.checked.problems if problem.delay} if health else set()
 
 
 def _read_changes(session: Cluster, cancel: Cancel) -> RecentChanges | None:

@@ -128,6 +128,11 @@ class StatusTablesScreen(OverviewScreen):
         self.loader.refresh()
         self.call_after_refresh(self._go_to_section)
 
+    def activate_line(self) -> None:
+        from ko_tui.screens.frame.named_objects import open_named  # not before the first paint
+
+        open_named(self, self.copy_text())
+
     def _go_to_section(self) -> None:
         if self.health is None:
             return

@@ -110,16 +110,16 @@ async def test_the_question_about_a_large_log_ends_with_the_program(
 async def test_status_leads_from_the_last_change_to_all(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")
-        await driven.sees("Last hour", "Vpc ovn-cluster: route")
-        await driven.press("G", "down", "enter")
-        await driven.sees("np1", "ovn-cluster", "CHANGE")
+        await driven.sees("Changed", "Vpc ovn-cluster: route")
+        await driven.press("tab", "tab", "enter")
+        await driven.sees("ovn-cluster", "CHANGE")
 
 
 @pytest.mark.slow
 async def test_status_reads_the_last_change_again(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")
-        await driven.sees("Last hour", "Vpc ovn-cluster: route")
+        await driven.sees("Changed", "Vpc ovn-cluster: route")
         monkeypatch.setattr(
             "ko_tui.backend.commands.status.overview.read_changes", lambda *_: RecentChanges()
         )

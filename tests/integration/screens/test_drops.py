@@ -25,7 +25,7 @@ STARTS = Settings(start="drops")
 async def test_the_table_hides_routine_drops_until_asked(running: Running) -> None:
     async with running((160, 48), open_session=open_model) as driven:
         await driven.command("drops")
-        await driven.sees("TOTAL", "port security: address", "Pod default/multi", "routine ones hidden")
+        await driven.sees("TOTAL", "port security: address", "Pod default/multi", " hidden")
         screen = driven.app.screen
         assert isinstance(screen, DropsScreen) and not any(drop.routine for drop in screen.table.rows)
         few = len(screen.table.rows)
@@ -159,5 +159,5 @@ async def test_nodes_that_were_not_read_do_not_count_as_no_drops(
     report = DropReport(1.0, nodes=1, failed={"kube-ovn-worker": "Forbidden."})
     monkeypatch.setattr("ko_tui.backend.commands.drops.query.read_drop_counters", lambda *_, **__: report)
     async with running(open_session=open_model, settings=Settings(start="drops")) as driven:
-        assert driven.app.screen.count_text == "state unknown"
+        assert driven.app.screen.count_text == "not checked"
         assert "No packets were dropped." not in driven.text()

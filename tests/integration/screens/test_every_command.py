@@ -17,6 +17,10 @@ ELSEWHERE = {
     "app.redraw": ("tests.integration.e2e.test_keyboard", "test_what_another_program_has_written_is_redrawn"),
     "trace.follow": ("tests.lab.test_follow", "test_on_the_trace_screen"),
     "trace.probe": ("tests.lab.test_follow", "test_on_the_trace_screen"),
+    "trace.record": (
+        "tests.lab.test_recorded_connections",
+        "test_the_trace_screen_saves_its_probe_and_counts",
+    ),
     "capture.trace": ("tests.lab.test_tcpdump_screen", "test_a_packet_is_seen_looked_at_and_traced"),
 }
 

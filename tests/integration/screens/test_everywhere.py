@@ -207,7 +207,7 @@ async def test_y_copies_the_line_under_the_cursor(running: Running, tmp_path: Pa
 async def test_a_long_error_can_be_copied_and_a_short_one_is_a_line(running: Running, tmp_path: Path) -> None:
     async with running(open_session=open_model, settings=Settings(start="pods", clipboard="file")) as driven:
         driven.app.screen.notices.show_error(UsageError("Nothing [/foo] fits.", "Name another."))
-        await driven.sees("Nothing [/foo] fits. Name another.", "coredns")
+        await driven.sees("Nothing [/foo] fits. Name another.", "NAMESPACE")
         command = "kubectl exec " + "'[/foo]' " * 40
         driven.app.screen.notices.show_error(UsageError("Nothing else fits.", command))
         await driven.sees("Nothing else fits.")

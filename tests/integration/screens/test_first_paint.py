@@ -17,7 +17,7 @@ from textual.css.stylesheet import Stylesheet
 
 from ko_tui.app import KoTuiApp
 from ko_tui.config import Settings
-from ko_tui.screens.pods.screen import PodsScreen
+from ko_tui.screens.status.screen import StatusScreen
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven
 from tests.integration.screens.recorded import open_recorded
@@ -51,7 +51,7 @@ def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Pat
         env={**os.environ, "XDG_CONFIG_HOME": str(tmp_path), "KO_TUI_STATE": str(tmp_path)},
     )
     imported = set(json.loads(done.stdout.splitlines()[0]))
-    assert "ko_tui.screens.pods.screen" in imported
+    assert "ko_tui.screens.status.screen" in imported
     late = (
         "urllib3",
         "websocket",
@@ -124,7 +124,7 @@ async def test_keys_pressed_before_the_first_paint_are_not_lost(early: str) -> N
     async with app.run_test(size=(80, 24)) as pilot:
         driven = Driven(app, pilot, [])
         screen = app.screen
-        assert isinstance(screen, PodsScreen)
+        assert isinstance(screen, StatusScreen)
         prompt = screen.query_one(PromptLine)
         sign = "/" if "/" in early else ":"
         await driven.until(lambda: prompt.sign == sign, f"a prompt with {sign}")

@@ -19,7 +19,7 @@ async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running
         table.move_to([end.key for end in table.shown()].index("svc/default/web"))
         await driven.press("W")
         await driven.until(lambda: isinstance(driven.app.screen, ReachScreen))
-        await driven.sees("OVN allows 11 of 18", "No load balancer", "reachability of svc/default/w")
+        await driven.sees("11 of 18 allowed", "No load balancer", "reachability of svc/default/w")
         assert [m for m in driven.heard(TaskResult) if m.topic == "reach"]
         await driven.press("slash")
         await driven.type("dhcp")
@@ -37,7 +37,7 @@ async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> 
         table = driven.app.screen.table
         table.move_to([end.key for end in table.shown()].index("prod/api-6b9f7"))
         await driven.press("W")
-        await driven.sees("OVN allows 2 of 20", "NetworkPolicy prod/np1: Ingress rule 1")
+        await driven.sees("2 of 20 allowed", "NetworkPolicy prod/np1: Ingress rule 1")
         await driven.sees("15 sources")
         await driven.press("enter")
         await driven.until(lambda: len(driven.app.screen.table.shown()) == 15, "each source of this reason")

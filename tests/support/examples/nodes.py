@@ -168,7 +168,7 @@ EXAMPLES = [
     ),
     Example(kernel.NoNatRules, NODE, partial(use_real_rules, flushed="OVN-POSTROUTING")),
     Example(kernel.NoProxyRules, NODE, partial(use_real_rules, flushed="KUBE-NODEPORTS")),
-    Example(foreign_flows.ForeignDrop, NODE, _add_drop_flow("0x0")),
+    Example(foreign_flows.ForeignDrop, NODE, _add_drop_flow("0x0"), pod="default/web-1"),
     Example(foreign_flows.DropWithoutRow, NODE, _add_drop_flow("0x1234")),
     Example(logs.KeepsLogging, NODE, partial(log_errors, minutes=(3, 2, 1))),
     Example(logs.LoggedEarlier, NODE, partial(log_errors, minutes=(50, 40, 30))),

@@ -31,6 +31,13 @@ from tests.unit.network.questions import check_everything, make
 
 EXAMPLES = all_examples()
 ONLY_LIVE = {"clock.skew", "restore.stopped"}  # no saved cluster has these; see the lab tests
+MAP_KINDS = {
+    "Vpc": "vpc",
+    "Subnet": "subnet",
+    "VpcNatGateway": "gateway",
+    "ProviderNetwork": "provider",
+    "Vlan": "vlan",
+}
 each_example = pytest.mark.parametrize("example", EXAMPLES, ids=str)
 
 
@@ -99,7 +106,11 @@ def test_map_marks_the_objects_that_it_shows(cluster: ChangedCluster, example: E
     needs_more = isinstance(problem.subject, NatGatewayPod | WarnedObject)  # commands in pods, or events
     if problem.owner and problem.owner.kind in CHECKED_KINDS and not needs_more:
         entries = (entry for top in NetworkMap().run(cluster.session).entries for entry in top.walk())
-        shown = [entry for entry in entries if entry.ref == problem.owner]
+        shown = [
+            entry
+            for entry in entries
+            if (entry.name, entry.kind) == (problem.owner.name, MAP_KINDS.get(problem.owner.kind, "nat"))
+        ]
         assert not shown or any(problem.key in keys(entry.problems) for entry in shown)
 
 

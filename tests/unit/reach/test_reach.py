@@ -221,7 +221,7 @@ def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_pee
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "reach", "prod/api-6b9f7", "tcp", "80"]) == 1
     said = " ".join(capsys.readouterr().out.split())
-    assert "OVN allows 2 of 20 sources, 1 unknown." in said
+    assert "OVN allows 2 of 20 sources, 1 not checked." in said
     assert main([ON_MODEL, "reach", "default/server", "icmp", "--from", "~^default/web", "--json"]) == 0
     assert [one["source"] for one in json.loads(capsys.readouterr().out)["sources"]] == [
         "default/web-0",

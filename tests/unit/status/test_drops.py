@@ -48,6 +48,7 @@ def trend_of(packets: int, age: float, growth: Sequence[int]) -> DropTrend:
         pytest.param(DAY, DAY, [40, 400], "high", id="ten times its average"),
         pytest.param(300, DAY, [40], "new", id="old rule that began minutes ago"),
         pytest.param(300, 300, [], "new", id="young rule"),
+        pytest.param(7, 300, [1], "", id="router solicitations of a new pod"),
         pytest.param(500, 3 * DAY, [0, 2], "usual", id="sporadic"),
     ],
 )

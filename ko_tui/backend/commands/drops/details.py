@@ -19,13 +19,12 @@ from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.model import ExplainedFlow
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.dump_flows import logical_keys
+from ko_tui.ovn.output.dump_flows import logical_keys, matched_protocol
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
 _DESTINATION_PORT = regex(r"\b(tcp|udp|sctp)\.dst == (\d+)")
 _NETWORK = regex(r"[0-9a-f]*[.:][0-9a-f.:]+/.+")
-_PROTOCOL = regex(r"(?:^|,)(tcp|udp|sctp|icmp)6?(?:,|$)")
 
 
 class DroppedTraffic(Struct, frozen=True):
@@ -98,9 +97,9 @@ def dropped_traffic(cluster: Cluster, drops: RuleDrops) -> DroppedTraffic:
     destination = _port_endpoint(cluster, match, "reg15") or _address_owner(cluster, fields, "dst")
     if address := DESTINATION_ADDRESS.search(drops.logical_match):
         destination = destination or address[1]
-    if protocol := _PROTOCOL.search(match):
+    if protocol := matched_protocol(match):
         number = fields.get("tp_dst", "")
-        return DroppedTraffic(source, destination, protocol[1], number if number.isdecimal() else "")
+        return DroppedTraffic(source, destination, protocol, number if number.isdecimal() else "")
     port = _DESTINATION_PORT.search(drops.logical_match)
     return DroppedTraffic(source, destination, *(port.groups() if port else ()))
 

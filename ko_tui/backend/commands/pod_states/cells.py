@@ -22,7 +22,6 @@ from ko_tui.backend.model.findings import in_brief, pod_finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.ports.subject import Nic
@@ -108,11 +107,6 @@ class _CellMaker:
             for target in TARGET_NAMES
         }
         self._marked = checks.problems.names | traces.names
-        self._foreign_drops = {  # by node; the logical flows do not show which packets they affect
-            problem.subject.node: _not_checked(pod_finding(problem, checks.namespace))
-            for problem in checks.result.problems
-            if isinstance(problem, ForeignDrop)
-        }
         self._shared: dict[Hashable, PodCells] = {}
 
     def shared(self, end: Endpoint, key: str, state: Finding) -> PodCells:
@@ -171,8 +165,14 @@ class _CellMaker:
         cell = self._traced[target].get(end.key) or _untraced(end, target)
         if cell.outcome in (Outcome.FAILS, Outcome.BLOCKED):
             return cell
-        doubt = self._foreign_drops.get(end.node) if cell.outcome is Outcome.ALLOWED else None
+        doubt = self._foreign_drop(end, cell) if cell.outcome is Outcome.ALLOWED else None
         return replace(self._undecided(end) or doubt or cell, packet=cell.packet)
+
+    def _foreign_drop(self, end: Endpoint, cell: Cell) -> Cell | None:
+        for problem in self._checks.foreign_drops.get(end.node, ()):
+            if cell.packet is None or problem.may_drop(cell.packet.protocol):
+                return _not_checked(pod_finding(problem, self._checks.namespace))
+        return None
 
     def _policy(self, end: Endpoint, paths: Iterable[Cell]) -> Cell:
         cell = self._policy_result(end, paths)

@@ -28,6 +28,7 @@ from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.gateways.routes import LogicalRouter
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
+from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Port
@@ -83,6 +84,15 @@ class EndpointChecks(Struct, frozen=True, dict=True):
                     return replace(_unread(error.source, error.reason), next_step=error.advice)
         failed = (item for item in uncompared(self.result) if item.is_error)
         return next((_unread(item.kind, item.reason) for item in failed), None)
+
+    @cached_property
+    def foreign_drops(self) -> Mapping[str, Sequence[ForeignDrop]]:
+        """By node. The logical flows do not show which packets they affect."""
+        by_node: dict[str, list[ForeignDrop]] = {}
+        for problem in self.result.problems:
+            if isinstance(problem, ForeignDrop):
+                by_node.setdefault(problem.subject.node, []).append(problem)
+        return by_node
 
     @cached_property
     def unread_nodes(self) -> Mapping[str, Finding]:
@@ -212,6 +222,8 @@ def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding], *, is_past: bo
 def _state_without_problem(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> Finding:
     if unknown := checks.failure or traces.failure or checks.unread_nodes.get(endpoint.node):
         return unknown
+    if foreign := checks.foreign_drops.get(endpoint.node):
+        return replace(finding_of(foreign[0], checks.namespace), severity=Severity.UNKNOWN)
     incomplete = None if checks.is_past else traces.incomplete_state(endpoint)
     return incomplete or port_coverage(endpoint, checks)
 

@@ -21,6 +21,7 @@ from ko_tui.util.clock import now
 MAX_LISTED = 20
 KEPT_RATES = 12
 HIGH_FACTOR = 4  # times the average rate of a rule
+MIN_RATE = 0.2  # packets per second; a starting pod has fewer of its multicast packets dropped
 MIN_BURST = 10  # packets; fewer are never more than usual
 
 # In seconds.
@@ -55,9 +56,9 @@ class DropTrend(Struct, frozen=True):
         drops = self.drops
         rate = drops.per_second or 0.0
         if 0 < drops.seconds < USUAL_AGE or drops.packets < rate * USUAL_AGE:
-            return "new"
+            return "new" if drops.is_foreign or (rate or self.average or 0.0) >= MIN_RATE else ""
         if not rate or self.average is None:
-            return "new" if self.since else ""
+            return "new" if self.since and rate >= MIN_RATE else ""
         return "high" if rate > HIGH_FACTOR * self.average and (drops.new or 0) >= MIN_BURST else "usual"
 
 

@@ -46,10 +46,11 @@ class Overview(Struct, frozen=True):
 
 
 class RecentChanges(Struct, frozen=True):
-    """The changes in the northbound log, newest first, and the periods that the log covers."""
+    """The changes in the logs, newest first, and the periods that the northbound log covers."""
 
     listed: Sequence[ObjectChange] = ()
     covered: Sequence[Period] = ()
+    lacks_bindings: bool = False  # the southbound log was not read
 
 
 def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
@@ -87,12 +88,18 @@ def with_last_connections(cluster: Cluster, overview: Overview) -> Overview:
 
 class _LogReads(Struct):
     last: tuple[Database | None, ChangeSet, DatabaseLog] | None = None
+    bindings: object = None  # the table at that time
 
 
 def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChanges:
     """Return the changes up to the time of the cluster. Raises KoError, also if the log is too large."""
     replica = cluster.known_replica("nb") if cluster.live else None
     reads = session_state(cluster, _LogReads)
+    south = cluster.known_replica("sb")
+    bindings = south.value.database.table("Port_Binding") if south else None
+    if bindings is not reads.bindings and reads.last and not reads.last[1].without_moves:
+        reads.last = None
+    reads.bindings = bindings
     last = reads.last
     end = cluster_now(cluster)
     if replica and last and last[0] is replica.value.database:  # the status has seen no write since
@@ -109,7 +116,7 @@ def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChange
     edges = [log.history.since, *(edge for gap in log.history.gaps for edge in gap), end]
     covered = list(zip(edges[::2], edges[1::2], strict=True))
     listed = [change for change in changes.listed if change.time <= end or not cluster.is_past]
-    return RecentChanges(listed, covered)
+    return RecentChanges(listed, covered, changes.without_moves)
 
 
 def table_commands(health: Health) -> list[str]:

@@ -33,6 +33,7 @@ from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.routes import LogicalRouter
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
+from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.network.row_checks import pod_subjects
@@ -50,6 +51,7 @@ def check_one_pod(
         subjects: list[Subject] = [Nic.of(nic) for nic in ports if nic and needs_port(nic)]
         subjects += (SubnetGateway.named(Subnet, nic.switch) for nic in nics if nic.switch)
         subjects += (subject for nic in nics for subject in _gateway_subjects(model, nic))
+        subjects.append(NodeDrops(nics[0].node, nics[0].node))
         rows = () if cluster.is_past else pod_subjects(model, nics, blamed)
         return EndpointChecks(
             check_subjects(model, chain(subjects, rows)),

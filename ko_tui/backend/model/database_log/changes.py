@@ -40,6 +40,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import is_address, with_port
 
 SUMMARY_TRANSACTIONS = 1000  # the last ones; a dashboard explains them again after each write
+_TINY_BYTES = 2_000_000  # of a log that a dashboard can read again each minute
 _MAX_GETS = 5  # for the writers of one kind
 
 
@@ -56,7 +57,8 @@ def changes_since(
 
     ``about`` selects those that concern a pod, or else those whose kind and name contain it. ``everything`` also lists
     pods and learned MAC addresses. With a ``limit`` on the log's size in MB this is a quick summary: the southbound log
-    is not read, and only the newest change names its writer. Raises what :func:`read_database_log` raises.
+    is read only if it is tiny, and only the newest change names its writer.
+    Raises what :func:`read_database_log` raises.
     """
     start = parse_time(since, cluster_now(cluster)) if since else 0.0
     log = read_database_log(cluster, "nb", limit=limit, cancel=cancel)
@@ -75,11 +77,16 @@ def changes_since(
         port=port,
     )
     changes.without_moves = True
-    if not limit:
+    if not limit or _is_southbound_tiny(cluster):
         changes = _with_southbound_changes(cluster, changes, log.history.since, port, everything, cancel)
     changes.listed = _with_name(changes.listed, name_filter)
     _add_writers(cluster, changes.listed[:1] if limit else changes.listed)
     return changes, log
+
+
+def _is_southbound_tiny(cluster: Cluster) -> bool:
+    replica = cluster.known_replica("sb")
+    return not cluster.live or (replica is not None and 0 < replica.value.size <= _TINY_BYTES)
 
 
 def in_namespace(changes: Sequence[ObjectChange], namespace: str) -> list[ObjectChange]:

@@ -21,7 +21,7 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_
-from ko_tui.ovn.output.dump_flows import OpenFlow
+from ko_tui.ovn.output.dump_flows import OpenFlow, matched_protocol
 
 
 class NodeDrops(Subject, frozen=True):
@@ -42,8 +42,8 @@ class NodeDrops(Subject, frozen=True):
 
 class ForeignDrop(Problem, frozen=True):
     key = "node.foreign_drop"
-    title = N_("An OpenFlow flow that OVN did not create drops packets on {node}")
-    many = N_("OpenFlow flows that OVN did not create drop packets on {count} nodes")
+    title = N_("An OpenFlow flow that OVN did not create has dropped packets on {node}")
+    many = N_("OpenFlow flows that OVN did not create have dropped packets on {count} nodes")
     evidence = "{flow}"
     advice = N_(
         "If it was added by mistake, remove it ({interrupts_block}). To list its table: "
@@ -52,11 +52,15 @@ class ForeignDrop(Problem, frozen=True):
     table: int | None
     flow: str
 
+    def may_drop(self, protocol: str) -> bool:
+        """Return False if it matches only another IP protocol. Addresses and ports may have been translated."""
+        return matched_protocol(self.flow) in ("", protocol)
+
 
 class DropWithoutRow(ForeignDrop, frozen=True):
     delay = 10.0  # a busy ovn-controller removes the flows of a deleted row late
-    title = N_("An OpenFlow flow without an SB row drops packets on {node}")
-    many = N_("OpenFlow flows without an SB row drop packets on {count} nodes")
+    title = N_("An OpenFlow flow without an SB row has dropped packets on {node}")
+    many = N_("OpenFlow flows without an SB row have dropped packets on {count} nodes")
     effect = N_("Another program added it, or ovn-controller has not removed it.")
     advice = N_("To list its table: ko-tui ofctl {node} dump-flows br-int table={table}")
 
