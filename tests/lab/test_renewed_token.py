@@ -185,10 +185,13 @@ def test_between_the_commands_of_a_trace(running_lab: RunningLab, tmp_path: Path
     """Every command of the trace finds its token refused."""
     issuer = Issuer(running_lab, tmp_path)
     ran: list[str] = []
+    caller = threading.current_thread()
 
     def note(run: CommandRun, _allowed: bool, _reason: str) -> None:
         ran.append(run.tool)
-        issuer.renew()
+        # A command in another thread could end the new token of a request before its only retry.
+        if threading.current_thread() is caller:
+            issuer.renew()
 
     with opened(running_lab, "x", kubeconfig=issuer.config) as source:
         session = Cluster(source, SessionOptions(), audit=note)

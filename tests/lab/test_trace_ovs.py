@@ -13,9 +13,10 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
+from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath, trace_requested_datapath
 from ko_tui.backend.paths.trace.ofproto_counts import live_counts
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
@@ -203,8 +204,8 @@ def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> No
         other = next(e for e in saved.inventory().endpoints if e.kind == "pod" and e.lsp and e is not source)
         result = trace_request(saved, TraceRequest(source.key, other.key))
         with pytest.raises(NoDatapathTrace) as caught:
-            trace_datapath(saved, result)
-        assert "snapshot" in caught.value.what
+            trace_requested_datapath(saved, result, Cancel())
+        assert "recording" in caught.value.what
     finally:
         saved.close()
 

@@ -33,6 +33,6 @@ def compose(terminal: Terminal) -> str:
     terminal.type("kube-dns")
     terminal.wait("svc/kube-system/kube-dns")
     terminal.keys("Enter")
-    terminal.wait("svc/kube-system/kube-dns", "2 of 2 endpoints")
+    terminal.wait("[svc/kube-system/kube-dns", "enter trace")
     terminal.keys("Enter")
     return terminal.wait("2 of 2 endpoints", "ls_in_lb", "Picks an endpoint")
