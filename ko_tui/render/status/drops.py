@@ -44,7 +44,7 @@ def _row(trend: DropTrend, traffic: DroppedTraffic, host: str, width: int) -> Li
     subject = cut(one_line(subject), room // 2 + 2, middle=True)
     rule = cut(one_line(_rule_text(drops)), room - cell_len(subject))
     room -= cell_len(subject + rule)
-    node = one_line(tr(" on {node}", node=host))
+    node = one_line(f"  {host}")
     return [
         (glyph, tone),
         (f"{rate} ", "strong"),

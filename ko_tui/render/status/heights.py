@@ -54,4 +54,5 @@ def share_heights(height: int, full: Heights, wanted: int, required: int) -> Hei
         for part, limit in steps:
             if heights.total + rows + BORDER > height:
                 heights = heights._replace(**{part: min(limit, getattr(heights, part))})
-    return heights
+    spare = max(0, height - heights.total - max(wanted, required) - BORDER) if heights.changes else 0
+    return heights._replace(changes=min(full.changes, heights.changes + spare))

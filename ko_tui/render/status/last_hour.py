@@ -96,8 +96,13 @@ def hour_lines(
     ]
 
 
-def change_row(change: ObjectChange, now: float, width: int) -> Line:
-    """Return a change without its commands, which the list of all changes has."""
+def change_rows(changes: Sequence[ObjectChange], now: float, width: int) -> list[Line]:
+    """Return a row for each change, without its commands. All have a date if one needs it."""
+    has_dates = any(len(moment_text(change.time, now)) > LABEL for change in changes)
+    return [_change_row(change, 0.0 if has_dates else now, width) for change in changes]
+
+
+def _change_row(change: ObjectChange, now: float, width: int) -> Line:
     _, *description = change_line(replace(change, commands=[], writer=""), now)
     when = moment_text(change.time, now)
     short = when[5:-3] if len(when) > LABEL else when[:-3]  # without the year and the seconds

@@ -58,10 +58,11 @@ class StatusModel:
         """Return the rows of each part, for problems of this ``width``."""
         is_present = self.assessment.overview.health is not None
         observed = sum(span.until - span.since for span in self.observations.spans)
+        min_drops = 1 if self.assessment.overview.drops.age is None else 2  # live ones come and go
         full = Heights(
             banner=LARGE_HEIGHT if is_present else 0,
             tiles=TILE_ROWS if is_present else 1,
-            drops=min(MAX_ROWS, max(2, len(self.drops))) if is_present else 0,
+            drops=min(MAX_ROWS, max(min_drops, len(self.drops))) if is_present else 0,
             changes=min(MAX_ROWS, max(1, len(self.listed_changes))),
             timeline=last_hour.LANES if observed >= MIN_OBSERVED else 1,
         )
@@ -85,8 +86,7 @@ class StatusModel:
 
     def change_rows(self, width: int) -> list[Line]:
         """Return a row for each of the ``listed_changes``."""
-        now = self.assessment.overview.time
-        return [last_hour.change_row(change, now, width) for change in self.listed_changes]
+        return last_hour.change_rows(self.listed_changes, self.assessment.overview.time, width)
 
     def changes_title(self) -> str:
         """Return the title of these rows, with what they leave out."""

@@ -18,7 +18,7 @@ REGULAR, BOLD = (ImageFont.truetype(f"DejaVuSansMono{style}.ttf", 15) for style 
 
 ANIMATION = (
     Step("ko-tui --demo", (), "2 problems"),
-    Step("2: the pods, and what each can reach", ("2",), "2 problems, all"),
+    Step("2: the pods, and what each can reach", ("2",), "NAMESPACE"),
     Step("t: trace from the selected pod", ("t",), "[default/server", 1.5),
     Step("Type the destination", ("prod/api",), "[prod/api", 1.5),
     Step("The preview shows the verdict", ("Enter",), "prod/np1", 2),
