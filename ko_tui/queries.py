@@ -264,7 +264,7 @@ QUERIES: dict[str, CommandEntry] = {
         N_("show VPCs, subnets and gateways as a tree"),
         query="ko_tui.backend.commands.map.query:NetworkMap",
         renderer="ko_tui.render.map:render_map",
-        synonyms=("topology", "eip", "eips", "fip", "fips", "snat", "dnat", "nat"),
+        synonyms=("topology", "eip", "eips", "fip", "fips", "snat", "dnat", "nat", "nats", "gateways"),
         lists=dict.fromkeys(("Subnet", "Vpc", "Vlan", "ProviderNetwork"), ""),
         examples={"": N_("Show all VPCs with their subnets and gateways")},
         tools=(ToolSpec("Which VPCs, subnets and gateways exist, and how are they connected? Next: trace."),),

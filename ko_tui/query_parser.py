@@ -14,6 +14,7 @@ from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.commands.ko.tools.query import RunTool
 from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.backend.commands.query_fields import QueryField, given_fields, query_fields, query_words
+from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of
 from ko_tui.errors import UsageError
 from ko_tui.global_options import COMMON_OPTIONS, add_global_options, find_command, optional_options
 from ko_tui.i18n import N_, join, tr
@@ -262,3 +263,12 @@ def _translate(message: str) -> str:
         if match := re.fullmatch(pattern, message, re.DOTALL):
             return tr(template, **match.groupdict())
     return message
+
+
+def listing_command(alias: str) -> str:
+    """Return the command, with its arguments, for ``kubectl get ALIAS``."""
+    kind = kind_of(alias)
+    if kind in WORKLOADS:
+        return "pods --by workload"
+    lines = (f"{name} {command.lists[kind]}" for name, command in QUERIES.items() if kind in command.lists)
+    return next(lines, f"whois {alias}").strip()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from ko_tui.backend.model.names.syntax import WORKLOADS, describing_command, kind_of
+from ko_tui.backend.model.names.syntax import describing_command, kind_of
 from ko_tui.cli.command_parser import CommandParser
 from ko_tui.cli.option_corrections import accepted_args
 from ko_tui.global_options import (
@@ -15,12 +15,8 @@ from ko_tui.global_options import (
     select_options,
     without_options,
 )
-from ko_tui.queries import QUERIES
+from ko_tui.query_parser import listing_command
 
-_LISTS = {
-    kind: f"{name} {args}" for name, command in QUERIES.items() for kind, args in command.lists.items()
-} | dict.fromkeys(WORKLOADS, "pods --by workload")
-"""The command that lists each kind. ``whois KIND`` lists the others."""
 _CLUSTER_OPTIONS = [option for option in COMMON_OPTIONS if not option.short]
 
 
@@ -51,7 +47,7 @@ def object_line(verb: str, alias: str, args: Sequence[str]) -> str:
     kind = kind_of(alias)
     name, rest = split_word(args)
     if not name or (kind == "Pod" and verb != "describe"):
-        return command_line(_LISTS.get(kind, f"whois {alias}").split(), args)
+        return command_line(listing_command(alias).split(), args)
     return command_line(describing_command(alias, name), rest)
 
 

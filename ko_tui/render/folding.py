@@ -67,9 +67,28 @@ def with_ellipsis(row: Line, width: int) -> Line:
     return [*pieces, (mark, "dim")]
 
 
+class WrappedRow(str):
+    """One of several rows of the text ``whole``."""
+
+    __slots__ = ("whole",)
+    whole: str
+
+
 def wrapped(text: str, width: int) -> list[str]:
     """Return a plain text wrapped without an indent. Its line breaks are kept."""
-    return [plain(row).rstrip() for part in text.split("\n") for row in fold([(part, "")], width, hanging=0)]
+    return [row for part in text.split("\n") for row in _wrapped_rows(part, width)]
+
+
+def _wrapped_rows(text: str, width: int) -> Sequence[str]:
+    rows = [WrappedRow(plain(row).rstrip()) for row in fold([(text, "")], width, hanging=0)]
+    for row in rows:
+        row.whole = text
+    return rows if len(rows) > 1 else [str(rows[0])]
+
+
+def unwrapped(line: Line) -> str:
+    """Return the text of a line; if it has a row of a wrapped text, all of that text."""
+    return next((text.whole for text, _ in line if isinstance(text, WrappedRow)), plain(line))
 
 
 def is_paragraph(line: Line) -> bool:

@@ -30,7 +30,19 @@ def render_whois(result: WhoisResult, query: Whois, page: Page) -> list[Line]:
         if namespace := page.options.namespace:
             return text_lines(tr("No {kind} found in namespace {name}.", kind=kind, name=namespace))
         return text_lines(tr("No {kind} found.", kind=kind))
-    return whois_lines(result)
+    return [*whois_lines(result), *([] if kind_of(query.text) else _next_steps(result, page))]
+
+
+def _next_steps(result: WhoisResult, page: Page) -> Iterator[Line]:
+    """Yield how to list the pods of each subnet that is an owner, or that an owner translates."""
+    if any(owner.key for owner in result.owners):
+        return
+    subnets = (owner.name if owner.kind == "Subnet" else owner.inner_subnet for owner in result.owners)
+    for name in filter(None, dict.fromkeys(subnets)):
+        command = page.options.command_line("pods", "--subnet", name)
+        yield from text_lines(
+            tr("List the pods of {name}: {command}", name=name, command=command), tone="dim"
+        )
 
 
 def whois_lines(result: WhoisResult) -> list[Line]:
@@ -48,7 +60,8 @@ def owner_details(owner: Owner) -> str:
     """Return where packets for an owner's addresses go, and where it is."""
     details = [tr("no running pod has this port")] if owner.role == "port" else []
     if owner.inner:
-        behind = tr("{key} ({inner})", key=owner.key, inner=owner.inner) if owner.key else owner.inner
+        name = owner.key or owner.inner_subnet
+        behind = tr("{key} ({inner})", key=name, inner=owner.inner) if name else owner.inner
         details.append(tr("for {behind}", behind=behind))
     if owner.subnet:
         details.append(tr("subnet {name}", name=owner.subnet))

@@ -200,9 +200,11 @@ KINDS_BY_NAME = {
     "pod": "pod",
     "po": "pod",
     "nodes": "node",
+    "node": "node",
     "no": "node",
     "svc": "svc",
     "services": "svc",
+    "service": "svc",
     "vm": "vm",
 }
 BY_MODE = {screen_mode.mode: screen_mode for screen_mode in SCREEN_MODES}

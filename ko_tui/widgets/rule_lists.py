@@ -35,6 +35,8 @@ HEADINGS = {
     "lr_in": N_("ROUTER INGRESS"),
     "lr_out": N_("ROUTER EGRESS"),
     "output": N_("OUTPUT AND LOOKUPS"),
+    "packets": N_("BY PACKETS"),
+    "drops": N_("BY DROPS"),
 }
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from textual import events
 from textual.geometry import Size
 
-from ko_tui.render.folding import fold, folded
+from ko_tui.render.folding import fold, folded, unwrapped
 from ko_tui.render.lines import Line, plain
 from ko_tui.widgets.line_view import LineView
 
@@ -92,7 +92,7 @@ class TextView(LineView):
     def copied(self, index: int) -> str:
         """Return the whole line that the row is a part of."""
         if self.unfolded is not None and index < len(self._origins):
-            return plain(self.unfolded[self._origins[index]])
+            return unwrapped(self.unfolded[self._origins[index]])
         return self.texts[index]
 
     def as_text(self) -> str:

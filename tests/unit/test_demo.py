@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import json
 import re
+import shlex
 import zipfile
 from typing import Any
 
@@ -52,3 +53,28 @@ def test_the_service_without_endpoints_worked_at_first(capsys: pytest.CaptureFix
 
 def test_no_pod_is_left_unread(capsys: pytest.CaptureFixture[str]) -> None:
     assert run("status", capsys)[1]["pods_not_read"] == 0
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("policies", "whois policies"),
+        ("whois 203.0.113.254", "dhcp-net (10.17.0.0/16)"),
+        ("whois 10.17.0.0/16", "pods --subnet dhcp-net"),
+        ("pods --subnet dhcp-net -o name", "dhcp-pod"),
+        ("when web-0 dns", "Fails since"),
+        ("reach DNS", "svc/kube-system/kube-dns"),
+        ("trace client gateway", "10.16.0.1 for gateway"),
+        ("why client API server", "svc/default/kubernetes"),
+        (
+            "explain 'curl: (7) Failed to connect to 10.96.0.102 port 80'",
+            "default/empty has no ready endpoints",
+        ),
+        ("trace vpc2/tenant-a dns --ovs", "handed to ovn-controller"),
+        ("trace client prod/db-0 tcp 22 -v", "denied by the default of security groups"),
+        ("snapshot show", "demo.kosnap"),
+    ],
+)
+def test_answers(line: str, expected: str, capsys: pytest.CaptureFixture[str]) -> None:
+    main(["--demo", *shlex.split(line)])
+    assert expected in "".join(capsys.readouterr())

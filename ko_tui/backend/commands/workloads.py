@@ -20,6 +20,7 @@ from ko_tui.backend.network.services.backends import backends_in
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
+from ko_tui.backend.paths.trace.targets import with_named_target
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address
 
@@ -41,6 +42,10 @@ def with_chosen_pods(
     cluster: Cluster, request: TraceRequest, frontend: Frontend, *, checks_dns: bool = False
 ) -> TraceRequest:
     """Return a request with a pod in place of each workload, and note what its names leave unchecked."""
+    typed = request.destination
+    request = with_named_target(cluster, request)
+    if request.destination != typed:
+        frontend.note(tr("using {destination} for {name}.", destination=request.destination, name=typed))
     if request.hostname and not checks_dns:
         frontend.note(tr(DNS_NOT_CHECKED))
     if is_address(request.source):

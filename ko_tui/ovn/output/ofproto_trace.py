@@ -227,10 +227,18 @@ def _judge(trace: OfTrace, text: str) -> None:
         actions = list(chain.from_iterable(passes))
         trace.outputs = output_ports(",".join(actions))
         trace.verdict = _verdict(text, actions, passes[-1], trace.outputs)
+        if trace.verdict is OfVerdict.DROPPED and _is_paused(trace):
+            trace.verdict = OfVerdict.CONTROLLER
         if trace.verdict is OfVerdict.DROPPED and (miss := _NO_NEIGHBOUR.search(text)):
             trace.no_neighbour = f"{miss['hop']} on {miss['bridge']}"
     if trace.verdict is OfVerdict.DROPPED:
         _set_drop_reason(trace, text)
+
+
+def _is_paused(trace: OfTrace) -> bool:
+    """Return whether the last flow hands the packet to the controller with ``pause``, which has no datapath action."""
+    actions = (action for rule in trace.blocks[-1].rules[-1:] for action in rule.actions)
+    return any(action.startswith("controller(") and "pause" in action for action in actions)
 
 
 def _verdict(text: str, actions: list[str], last_pass: list[str], outputs: list[str]) -> OfVerdict:

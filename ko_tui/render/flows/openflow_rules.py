@@ -64,7 +64,7 @@ class OpenFlowRules:
         """Return the row of a flow outside its table, led by its packets and that table."""
         row = self.row(rate)
         text = dotted(_traffic(rate), table_name(stage_of(self.dump, rate.flow)), row.when)
-        return replace(row, conditions=[Condition(text)], note="")
+        return replace(row, priority=None, conditions=[Condition(text)], note="")
 
     def row(self, rate: Rate) -> RuleRow:
         flow = rate.flow

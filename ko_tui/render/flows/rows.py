@@ -46,7 +46,7 @@ class RuleRow(Struct, frozen=True):
     is clear below the row of its group. ``note``, such as its owner, is shown where there is room.
     """
 
-    priority: int
+    priority: int | None  # None outside of its table, where it orders nothing
     conditions: Sequence[Condition]
     action: str
     general_action: str = ""
@@ -101,7 +101,7 @@ class TableRows(Generic[R]):
             sign = (glyphs().tee, "dim")
         elif self.groups[position.group].examples:
             sign = (glyphs().open if is_unfolded else glyphs().closed, "accent")
-        priority = row.priority if position.member is None else ""
+        priority = row.priority if position.member is None and row.priority is not None else ""
         room = max(MIN_TEXT, width - GUTTER)
         if row.when == row.answer and cell_len(row.answer) > room:
             row = replace(row, conditions=[Condition(_END_OF_MAC.sub(":…", row.answer))])

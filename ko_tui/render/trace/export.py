@@ -10,7 +10,7 @@ from ko_tui.i18n import for_shell, join, tr
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.trace.commands import shell_commands
-from ko_tui.render.trace.path import picture
+from ko_tui.render.trace.path import whole_path_lines
 from ko_tui.render.trace.stages import sections, stage_lines, trace_lines
 from ko_tui.render.trace.whole_path import point_lines
 from ko_tui.util.escaping import json_text, visible
@@ -66,8 +66,7 @@ def summary_lines(result: TraceResult) -> list[str]:
 def as_text(result: TraceResult, origin: str = "") -> str:
     """Return the summary, all stages and the commands as plain text. ``origin`` is from :func:`describe_origin`."""
     lines = trace_lines(result.whole, 120, everything=True)
-    if result.counts:
-        lines += [BLANK, *point_lines(result.counts)]
+    lines += _reply_and_counts(result)
     if result.datapath is not None:
         lines += [BLANK, [("=== OpenFlow", "")], BLANK, *datapath_lines(result.datapath)]
     text = [*summary_lines(result), *([origin] if origin else []), *_plain(lines), "", *_commands(result)]
@@ -86,15 +85,27 @@ def as_markdown(result: TraceResult, origin: str = "") -> str:
         *(f"- {_escape_markdown(note)}" for note in notes),
     ]
     lines += ["", _escape_markdown(origin)] if origin else []
-    lines += _fenced(_plain(picture(trace.hops, 120, nodes=trace.nodes, is_underlay=trace.is_underlay)))
+    lines += _fenced(_plain(whole_path_lines(trace, 120)))
     for title, number in sections(trace):
         lines += ["", f"## {_escape_markdown(title)}"] if title else []
         stage = trace.stages[number]
         heading = f"{_escape_markdown(visible(stage.stage.name))}: {_escape_markdown(visible(stage.title))}"
         lines += ["", f"### {stage.stage.table} {heading}", *_fenced(_plain(stage_lines(trace, number)[1:]))]
+    if rest := _reply_and_counts(result):
+        lines += _fenced(_plain(rest[1:]))
     if result.datapath is not None:
         lines += ["", "## OpenFlow", *_fenced(_plain(datapath_lines(result.datapath)))]
     return "\n".join([*lines, "", f"## {tr('Commands')}", *_fenced(_commands(result))]) + "\n"
+
+
+def _reply_and_counts(result: TraceResult) -> list[Line]:
+    """Return the stages of a reply that OVN loses, and the real packets at each point, each after an empty line."""
+    lines: list[Line] = []
+    if reply := result.failed_reply:
+        lines += [BLANK, [(f"=== {tr('reply')}", "")], *trace_lines(reply.whole, 120, everything=True)]
+    if result.counts:
+        lines += [BLANK, *point_lines(result.counts)]
+    return lines
 
 
 def _plain(lines: Sequence[Line]) -> list[str]:

@@ -15,7 +15,7 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, plain, text_lines, warnings
-from ko_tui.render.outcome import outcome_sign
+from ko_tui.render.outcome import outcome_piece, outcome_sign
 from ko_tui.render.trace.verdict import (
     entry_point_lines,
     flow_age,
@@ -32,12 +32,21 @@ INDENT = 3  # cells before the text, after the sign of a line
 _ROW_NAMES = {"Logical_Router_Static_Route": N_("the route"), "Logical_Router_Policy": N_("the policy")}
 
 
-def head_lines(result: TraceResult, width: int, rows: int, keys: Mapping[str, str]) -> list[Line]:
+def head_lines(
+    result: TraceResult, width: int, rows: int, keys: Mapping[str, str], *, is_provisional: bool = False
+) -> list[Line]:
     """Return the verdict, its cause and all doubts; advice and remarks follow as far as they fit in ``rows``.
 
-    ``keys`` are the keys of the screen's shortcuts, by their ids.
+    ``keys`` are the keys of the screen's shortcuts, by their ids. ``is_provisional``: only the flows are read.
     """
     lines = [*_verdict_lines(result), *_endpoint_lines(result, width), *_doubt_lines(result, keys)]
+    if is_provisional and result.outcome is Outcome.ALLOWED:
+        lines[0] = [
+            (" ", ""),
+            outcome_piece(
+                Outcome.NOT_CHECKED, tr("Allowed so far. The rest of the path is not checked yet.")
+            ),
+        ]
     shown = [row for line in lines for row in fold(line, width, hanging=INDENT)]
     for line in _optional_lines(result, keys):
         more = fold(line, width, hanging=INDENT)

@@ -11,6 +11,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace, Hop
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut
+from ko_tui.render.trace.steps import step_lines
 from ko_tui.util.escaping import one_line
 
 MIN_BOX_NAME = 8  # cells to which a name in a box may be cut
@@ -51,6 +52,15 @@ def path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
     ending = trace.resumed or trace
     hops = without_repeated_notes(ending.hops, trace.headline)
     return picture(hops, width, boxes=False, nodes=ending.nodes, is_underlay=ending.is_underlay)
+
+
+def whole_path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
+    """Return the picture of a path, and its steps outside of OVN. A last hop whose kernel drops it is marked."""
+    hops = without_repeated_notes(trace.hops, trace.headline)
+    places = {step.place for step in trace.steps if step.kind == "drop" and step.place}
+    if hops and hops[-1].label in places:
+        hops[-1] = replace(hops[-1], kind="drop", note="")
+    return [*picture(hops, width, nodes=trace.nodes, is_underlay=trace.is_underlay), *step_lines(trace.steps)]
 
 
 def without_repeated_notes(hops: Sequence[Hop], headline: str) -> list[Hop]:

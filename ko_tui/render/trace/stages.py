@@ -21,7 +21,7 @@ from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import BLANK, Line, points, section, spaced, text_lines
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.trace.packet import state_lines
-from ko_tui.render.trace.path import picture, without_repeated_notes
+from ko_tui.render.trace.path import whole_path_lines
 from ko_tui.render.trace.rail import verbose_rail_lines
 from ko_tui.render.trace.stage_card import read_items
 from ko_tui.render.trace.verdict import note_lines, packet_outcome, verdict_line
@@ -30,7 +30,7 @@ from ko_tui.util.escaping import one_line, visible
 STATE_CELLS = 72
 MAX_REGISTER_CELLS = 18
 _ENDINGS = {
-    Verdict.DELIVERED: N_("DELIVERED"),
+    Verdict.DELIVERED: N_("OUTPUT"),  # a kernel may still drop it
     Verdict.REPLIED: N_("ANSWERED BY OVN"),
     Verdict.DROPPED: N_("DROPPED"),
 }
@@ -49,13 +49,10 @@ def trace_lines(trace: ExplainedTrace, width: int, *, everything: bool = False) 
     """Return the rail with a card for each stage, in ``width`` cells; with ``everything``, the stages in full."""
     if not everything:
         return section(tr("Stages"), verbose_rail_lines(make_rail(trace), width))
-    path = picture(
-        without_repeated_notes(trace.hops, trace.headline),
-        width,
-        nodes=trace.nodes,
-        is_underlay=trace.is_underlay,
-    )
-    return [*section(tr("Path"), path), *section(tr("Stages"), _full_stage_list(trace))]
+    return [
+        *section(tr("Path"), whole_path_lines(trace, width)),
+        *section(tr("Stages"), _full_stage_list(trace)),
+    ]
 
 
 def _full_stage_list(trace: ExplainedTrace) -> Iterator[Line]:

@@ -7,6 +7,8 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.source import NODES
 from ko_tui.backend.commands.drops.tables import counted_tables
 from ko_tui.backend.model.facts.drop_counters import can_drop
@@ -36,6 +38,7 @@ if TYPE_CHECKING:
     from ko_tui.screens.frame.links import ObjectLookup
 
 MAX_DESCRIBED_FLOWS = 10_000  # with more, the filter searches only the raw flows and the names in them
+_NEXT_ORDER = {"": "packets", "packets": "drops", "drops": ""}
 
 
 class LoadedDump(NamedTuple):
@@ -72,6 +75,12 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
     commands: ClassVar[tuple[Command, ...]] = (
         *BROWSER_COMMANDS,
         Command("openflow.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
+        Command(
+            "openflow.sort",
+            Shortcut.SORT,
+            N_("Sort the tables by packets, by drops, or by number"),
+            N_("sort"),
+        ),
         logs_command("openflow"),
     )
 
@@ -79,6 +88,7 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         self.loaded = LoadedDump(OpenFlowRules(NodeFlows((), 0.0)), (), (), {})
         super().__init__(self.loaded.rules, "", text)
         self.node = node
+        self._order = ""
         self.activity = tr("dumping the flows of {node}", node=node)
 
     @property
@@ -124,7 +134,14 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         pause = TYPING_PAUSE if self.typing else 0
         self.run_task("filter", lambda _, cancel: [] if cancel.wait(pause) else search(), self._show)
 
+    def action_sort(self) -> None:
+        self._order = _NEXT_ORDER[self._order]
+        self.stage = ""
+        if self.taken_at:
+            self.apply_filter()
+
     def _show(self, tables: Sequence[RuleTable[Rate]]) -> None:
+        tables = _sorted_tables(tables, self._order) if self._order else tables
         self.shown = [table for table in tables if table.stage != BUSIEST]
         empty = self.why_empty() or tr("br-int has no flows on this node.")
         if self.text.startswith("cookie=") and not self.only_drops:
@@ -226,6 +243,12 @@ def _listed_tables(dump: NodeFlows, flows: Sequence[Rate]) -> list[RuleTable[Rat
     """Return the tables of some flows, after the list of the busiest of them."""
     busiest = busiest_table(flows)
     return [*([busiest] if busiest.count else ()), *counted_tables(dump, flows)]
+
+
+def _sorted_tables(tables: Sequence[RuleTable[Rate]], counter: str) -> list[RuleTable[Rate]]:
+    """Return the tables below one heading, those with the most "packets" or "drops" first."""
+    ordered = sorted(tables, key=lambda table: (table.stage != BUSIEST, -(getattr(table, counter) or 0)))
+    return [replace(table, pipeline=counter) for table in ordered]
 
 
 def _rate_hint(flows: Sequence[Rate]) -> str:

@@ -22,6 +22,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 
 _FRAME_ROWS = 6  # the bars of a screen, and the border of its panel
 _KEY_WIDTH = 6
+_COMMANDS = ":why POD  :whois IP  :reach POD  :map  :subnets  :svc  :netpol"
 _FIELD_KEYS = (
     ("tab", N_("Next field or match")),
     ("right", N_("Next choice of a field")),
@@ -97,7 +98,7 @@ def _general_lines(keys: Mapping[Shortcut, str], width: int) -> list[Line]:
     ]
     return [
         BLANK,
-        [(tr("All views"), "head")],
+        [(tr("All views"), "head"), (f"  {_COMMANDS}", "accent")],
         *_columns(entries, width),
         _entry("ctrl+p", N_("Search all other actions, objects and OVN terms")),
     ]

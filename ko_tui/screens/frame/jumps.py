@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.pipeline import TracedFlows
+from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.dataflow import omitted_tables
 from ko_tui.ovn.output.dump_flows import logical_keys
@@ -13,7 +14,7 @@ from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.registry import make_screen
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
@@ -23,8 +24,16 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage
 
 
-def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
-    """Trace a packet, and open the result."""
+def open_trace(
+    screen: BaseScreen, request: TraceRequest, otherwise: Callable[[], None] | None = None
+) -> None:
+    """Trace a packet, and open the result. ``otherwise`` replaces the error if the cluster allows no such trace."""
+
+    def fail(error: KoError) -> None:
+        if otherwise and isinstance(error, ClusterError):
+            otherwise()
+        else:
+            screen.notices.show_error(error)
 
     def trace(session: Cluster, cancel: Cancel) -> TraceResult:
         from ko_tui.backend.paths.trace.whole import trace_request  # loads the simulator
@@ -36,6 +45,7 @@ def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
         trace,
         lambda result: screen.app.push_screen(make_screen("trace result", result)),
         label=tr("tracing"),
+        on_error=fail,
         opens_screen=True,
     )
 

@@ -22,6 +22,12 @@ GroupKey = tuple[str, ...]
 MAX_PEEKED = 5  # rows with a problem that are listed below a group without room
 _DETAILS = regex("(: |\uff1a).*")  # after a colon
 _KINDS = {"node": "Node", "namespace": "Namespace", "subnet": "Subnet"}
+_COMMON = {
+    "node": N_("{count:,} problems, all on node {name}"),
+    "subnet": N_("{count:,} problems, all in subnet {name}"),
+    "namespace": N_("{count:,} problems, all in namespace {name}"),
+    "workload": N_("{count:,} problems, all in workload {name}"),
+}
 _UNNAMED = {"node": N_("no node"), "subnet": N_("no subnet")}
 
 
@@ -197,3 +203,10 @@ class Outline:
         elif group.key not in self._choices:
             yield from peeked
             yield from (end for end in group.members if end is self._selected and end not in peeked)
+
+
+def problem_count(count: int, common: tuple[str, str] | None) -> str:
+    """Return a number of problems with the group that has them all, or else with the key that lists them first."""
+    if common:
+        return tr(_COMMON[common[0]], count=count, name=common[1])
+    return plural(count, "{count:,} problem: ! lists it first", "{count:,} problems: ! lists them first")

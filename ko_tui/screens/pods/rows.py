@@ -107,8 +107,7 @@ def _label(group: PodGroup, width: int) -> Line:
         (group.title, "head" if group.children else "strong"),
     ]
     cause, tone = group.cause
-    facts = [] if cause and group.subnet is None and width < 60 else group.facts(brief=True)
-    for text, fact_tone in facts:
+    for text, fact_tone in group.facts(brief=True):
         if cell_len(f"{plain(line)}  {text}") <= width:
             line.append((f"  {text}", fact_tone))
     room = width - cell_len(plain(line)) - 2

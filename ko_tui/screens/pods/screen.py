@@ -11,7 +11,7 @@ from textual.timer import Timer
 from textual.widget import Widget
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, plural, tr
+from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.demo_guide import FIRST_POD, show_hint
 from ko_tui.screens.frame.links import object_of_endpoint
@@ -20,7 +20,7 @@ from ko_tui.screens.pods.column_commands import ColumnCommands
 from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
 from ko_tui.screens.pods.details import EndpointDetails
 from ko_tui.screens.pods.filter import PodFilter, PodTableFilter, parse_pod_filter
-from ko_tui.screens.pods.groups import GroupKey, SubnetFacts
+from ko_tui.screens.pods.groups import GroupKey, SubnetFacts, problem_count
 from ko_tui.screens.pods.links import open_policy, rows_of
 from ko_tui.screens.pods.rows import group_sentence, row_sentence
 from ko_tui.screens.pods.states import StateReader
@@ -49,12 +49,6 @@ HEADINGS = {
     "subnet": N_("Pods by VPC and subnet"),
     "namespace": N_("Pods by namespace"),
     "workload": N_("Pods by workload"),
-}
-_COMMON = {
-    "node": N_("{count:,} problems, all on node {name}"),
-    "subnet": N_("{count:,} problems, all in subnet {name}"),
-    "namespace": N_("{count:,} problems, all in namespace {name}"),
-    "workload": N_("{count:,} problems, all in workload {name}"),
 }
 _NEXT_GROUPING = {"": "node", "node": "subnet", "subnet": "namespace"}
 _ENTER_HINTS = {"": N_("open"), "port": N_("why"), "policy": N_("policy")}
@@ -275,7 +269,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def _summarize(self) -> None:
         """Put the number of problems, what they have in common, and the legend into the border."""
-        from ko_tui.backend.commands.pods.groups import common_group  # not before the first paint
+        from ko_tui.backend.commands.pods.groups import common_group, may_share_cause  # after the first paint
         from ko_tui.render.pod_cells import legend
 
         table = self.table
@@ -283,8 +277,10 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         title = tr(HEADINGS[table.by])
         if keys:
             rows = [table.rows[index] for index in table.order]
-            common = common_group([row for row in rows if row.key in keys], rows)
-            title += f" · {_problem_count(len(keys), common)}"
+            broken = [row for row in rows if row.key in keys]
+            is_shared = may_share_cause(broken, (self.states[key].state.key for key in keys))
+            common = common_group(broken, rows) if is_shared else None
+            title += f" · {problem_count(len(keys), common)}"
         distinct = {id(state): state for state in self.states.values()}
         self.query_one(ListPanel).set_titles(title, legend(distinct.values()))
 
@@ -410,8 +406,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if name == "policy" and cell.policies:
             open_policy(self, cell.policies[0])
         elif request := cell.request(row):
-            open_trace(self, request)
-        elif cell.outcome is None:
+            open_trace(self, request, lambda: self.run_line(f"why {row.key}"))
+        elif name == "policy" and cell.outcome is None:
             self.notices.explain_key(cell.text)
         else:
             self.action_why()
@@ -490,10 +486,3 @@ def _reference(kind: str, path: str) -> ObjectRef:
 
     namespace, _, name = path.rpartition("/")
     return ObjectRef(kind, name, namespace=namespace)
-
-
-def _problem_count(count: int, common: tuple[str, str] | None) -> str:
-    """Return a number of problems with the group that has them all, or else with the key that lists them first."""
-    if common:
-        return tr(_COMMON[common[0]], count=count, name=common[1])
-    return plural(count, "{count:,} problem: ! lists it first", "{count:,} problems: ! lists them first")

@@ -213,6 +213,8 @@ class BuilderScreen(FormScreen):
             self.notices.clear()
         if self.focused_field == "port":
             self.form.keep_port()
+        elif self.focused_field == "destination":
+            self.form.clear_old_port()
         self.offer_choices()
         self._update_preview()
 

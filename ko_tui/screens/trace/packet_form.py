@@ -34,6 +34,7 @@ class PacketForm:
         self._field = screen.field
         self._edited = edited
         self._port_is_for = ""  # the destination for which protocol and port were filled in
+        self._port_is_old = False  # it is from the trace before a new source was filled in
         self._allowed_ports: AllowedPorts = {}
 
     def grids(self) -> tuple[Grid, Grid]:
@@ -58,12 +59,14 @@ class PacketForm:
         for spec in FIELDS:
             self._field(spec.name).value = values[spec.name]
         self._port_is_for = request.destination
+        self._port_is_old = False
         if any(values[spec.name] not in ("", spec.default) for spec in FIELDS if not spec.main):
             self._screen.query_one("#more-fields").display = True
 
     def fill_endpoint(self, name: str, args: str) -> None:
         """Put ``KEY [PROTOCOL PORT]`` into From or To, and focus the field that is to be filled next."""
         key, *service = args.split()
+        self._port_is_old = name == "source" and not service
         self._field(name).value = key
         self.suggest_port(name)
         for field, value in zip(("protocol", "port"), service, strict=False):
@@ -157,6 +160,15 @@ class PacketForm:
     def keep_port(self) -> None:
         """Record that the port was typed for the current destination, so that no suggestion replaces it."""
         self._port_is_for = self._field("destination").value
+        self._port_is_old = False
+
+    def clear_old_port(self) -> None:
+        """Clear the protocol and port of the previous trace once a new trace has another destination."""
+        if self._port_is_old and self._field("destination").value != self._port_is_for:
+            self._port_is_old = False
+            self._port_is_for = ""
+            self._field("protocol").value = "auto"
+            self._field("port").value = ""
 
     def set_allowed_ports(self, allowed: AllowedPorts) -> None:
         """Use the ports that policies allow for suggestions."""

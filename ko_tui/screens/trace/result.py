@@ -129,6 +129,7 @@ class TraceScreen(VerdictScreen):
     def __init__(self, result: TraceResult, *, is_reply: bool = False) -> None:
         super().__init__(result)
         self.is_reply = is_reply
+        self.is_provisional = not is_reply
         self.counters = PacketCounters(self, self._show_counts)
         self.add_commands(PacketCommands(self))
         self.add_commands(RealPackets(self))
@@ -247,6 +248,7 @@ class TraceScreen(VerdictScreen):
         if connection_key(result.plan) != connection_key(self.result.plan):
             self.packets = RecordedPackets()
         self.result = result
+        self.is_provisional = not self.is_reply
         self.caveats = ()
         self.counters.current = self.stages.counts = None
         self.trace_view.show(WholePath(result))

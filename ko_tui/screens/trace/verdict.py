@@ -47,7 +47,7 @@ class VerdictScreen(BaseScreen):
     """A screen that holds a trace result, and shows its verdict in the widget ``#verdict``."""
 
     mode = "trace"
-    file_suffixes = (".txt", ".md", ".json")
+    file_suffixes = (".txt", ".md", ".json", ".kosnap")
 
     def __init__(self, result: TraceResult) -> None:
         super().__init__()
@@ -55,6 +55,7 @@ class VerdictScreen(BaseScreen):
         self.previous_result: TraceResult | None = None  # before the trace was repeated
         self.failed_probe: Finding | None = None  # the verdict of the last one
         self.packets = RecordedPackets()  # the last probe and the last capture
+        self.is_provisional = False  # until the whole path is read
         self._completed = result  # the whole connection, without real packets
         self._waiting: Callable[[TraceResult], None] | None = None
 
@@ -79,7 +80,7 @@ class VerdictScreen(BaseScreen):
         """Draw the verdict for the size of the terminal."""
         width, height = self.app.size
         rows = TALL_VERDICT_ROWS if height >= TALL_TERMINAL_ROWS else SHORT_VERDICT_ROWS
-        lines = head_lines(self.result, width, rows, self.first_keys())
+        lines = head_lines(self.result, width, rows, self.first_keys(), is_provisional=self.is_provisional)
         self.query_one("#verdict", Static).update(FoldedText(lines))
 
     def on_resize(self) -> None:
@@ -94,6 +95,7 @@ class VerdictScreen(BaseScreen):
         def add(checked: TraceResult) -> None:
             datapath = self.result.datapath  # it may have arrived meanwhile
             self._completed = checked
+            self.is_provisional = False
             self.show_result(
                 self._after_failed_probe(with_openflow(checked, datapath) if datapath else checked)
             )

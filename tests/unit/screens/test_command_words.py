@@ -14,7 +14,7 @@ from ko_tui.i18n import english, set_command_style, tr
 from ko_tui.queries import QUERIES
 from ko_tui.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.screens.frame.prompt.advice import screen_advice
-from ko_tui.screens.frame.prompt.command_routes import find_route
+from ko_tui.screens.frame.prompt.command_routes import find_route, line_for_kind
 from ko_tui.screens.frame.prompt.session_options import check_session_options
 from ko_tui.screens.frame.prompt.words import split_command, split_words
 from ko_tui.screens.pods.filter import parse_pod_filter, row_pattern
@@ -124,3 +124,16 @@ def test_problems_is_no_text_filter() -> None:
 def test_a_field_of_the_packet_as_an_option_is_corrected() -> None:
     with pytest.raises(UsageError, match="ttl="):
         parse("trace client server --ttl 1")
+
+
+def test_a_kind_leads_to_the_view_that_has_it() -> None:
+    views = {
+        "vpcs": "map",
+        "eip": "map",
+        "events": "changes",
+        "policies": "netpol",
+        "deploy": "pods --by workload",
+    }
+    assert {word: line_for_kind(word, "").strip() for word in views} == views
+    assert line_for_kind("subnet", "join") == "why subnet join"
+    assert not line_for_kind("apply", "")

@@ -69,12 +69,31 @@ def _named(cluster: Cluster, target: ErrorTarget) -> Iterator[Finding]:
     for key in keys:
         title = tr("{host} is {name} in {cluster}.", host=target.host, name=key, cluster=cluster.info.label)
         yield _finding(cluster.options, target, title, key)
+        with suppress(KoError):  # the name is of use without them
+            yield from _missing_endpoints(cluster, key)
     if not keys:
         command = cluster.options.command_line("whois", target.host)
         title = tr(
             "The destination is {host}. To find its owner: {command}", host=target.host, command=command
         )
         yield _finding(cluster.options, target, title)
+
+
+def _missing_endpoints(cluster: Cluster, key: str) -> Iterator[Finding]:
+    """Yield a finding if a key is that of a Service without any ready endpoint."""
+    from ko_tui.backend.model.names.lookup import find_endpoint, service_ports  # as above
+    from ko_tui.backend.network.services.endpoints import NoEndpoints, lacks_ready_endpoint  # as above
+
+    if not key.startswith("svc/"):
+        return
+    service = find_endpoint(cluster, key, "")
+    ports = service_ports(service)
+    if ports and all(lacks_ready_endpoint(cluster, service, port.name) for port in ports):
+        name = key.removeprefix("svc/")
+        advice = cluster.options.add_cluster_flags(tr(NoEndpoints.advice, name=name))
+        yield Finding(
+            Severity.INFO, DESTINATION, tr(NoEndpoints.title, name=name), next_step=advice, object=key
+        )
 
 
 def _owners(cluster: Cluster, host: str) -> list[str]:

@@ -44,3 +44,9 @@ def common_group(endpoints: Sequence[Endpoint], among: Sequence[Endpoint]) -> tu
             if any(other[-1] for other in sizes.keys() - {key}):
                 candidates.append((sizes[key], by, key[-1]))
     return min(candidates)[1:] if candidates else None
+
+
+def may_share_cause(endpoints: Sequence[Endpoint], problem_keys: Iterable[str]) -> bool:
+    """Return whether most of some broken endpoints have the same problem, or a node is among them."""
+    most = max(Counter(problem_keys).values(), default=0)
+    return 2 * most > len(endpoints) or any(end.kind == "node" for end in endpoints)

@@ -124,6 +124,7 @@ class Pods(Query[PodsResult], frozen=True):
     field_selector: Annotated[
         str, option("field selector, such as spec.nodeName=worker", metavar="SELECTOR", group=_FILTERS)
     ] = ""
+    subnet: Annotated[str, option("list only the pods of a subnet", metavar="NAME", group=_FILTERS)] = ""
     no_headers: Annotated[bool, option("omit the column headings", group=OUTPUT)] = False
 
     cluster_options: ClassVar = ("--namespace",)
@@ -154,6 +155,13 @@ class Pods(Query[PodsResult], frozen=True):
             return PodsResult(pods=[_endpoint_row(*pair) for pair in rows], ok=ok, findings=findings)
         return PodsResult(groups=_group_rows(states, self.by), ok=ok, findings=findings)
 
+    def _in_subnet(self, endpoints: list[Endpoint]) -> list[Endpoint]:
+        if not self.subnet:
+            return endpoints
+        if members := [end for end in endpoints if group_key(end, "subnet")[-1] == self.subnet]:
+            return members
+        raise EmptySelectionError(tr("No pods found in subnet {name}.", name=self.subnet))
+
     def _selected_states(
         self, cluster: Cluster, cancel: Cancel, frontend: Frontend
     ) -> list[tuple[Endpoint, PodCells]]:
@@ -163,7 +171,7 @@ class Pods(Query[PodsResult], frozen=True):
         if namespace and all(endpoint.namespace != namespace for endpoint in endpoints):
             raise empty_namespace(cluster, namespace)
         is_selected = pod_filter(cluster, self.pods, namespace, self.selector, self.field_selector)
-        selected = list(filter(is_selected, endpoints))
+        selected = self._in_subnet(list(filter(is_selected, endpoints)))
         if self.pods and not selected:
             raise UsageError(
                 tr("No pods match {name!r}.", name=self.pods), tr("To list all pods: ko-tui pods")

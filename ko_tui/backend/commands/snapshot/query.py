@@ -67,8 +67,15 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     show what a file holds. Open it with ko-tui --snapshot FILE; Secrets are never read."""
 
     action: Annotated[Literal["save", "show"], argument("")]
-    file: Annotated[str, argument("", metavar="FILE.kosnap")]
-    redact: Annotated[bool, option("replace names and addresses; also works on a --snapshot")] = False
+    file: Annotated[
+        str, argument("for show, by default that of --snapshot or --demo", metavar="FILE.kosnap")
+    ] = ""
+    redact: Annotated[
+        bool,
+        option(
+            "replace names and addresses, but keep names that are common words; also works on a --snapshot"
+        ),
+    ] = False
     nodes: Annotated[
         str,
         option("always save these nodes; others are added until there are 20", metavar="NODE,..."),
@@ -114,13 +121,30 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
 
     def validate(self, options: SessionOptions) -> None:
         self._validate_connections()
+        if not self._chosen_file(options):
+            raise UsageError(
+                tr("Missing file."), did_you_mean(f"ko-tui snapshot {self.action} incident.kosnap")
+            )
         if self.redact and self.action == "show":
-            line = ["ko-tui", "--snapshot", self.file, "snapshot", "save", "--redact", "public.kosnap"]
+            line = [
+                "ko-tui",
+                "--snapshot",
+                self._chosen_file(options),
+                "snapshot",
+                "save",
+                "--redact",
+                "public.kosnap",
+            ]
             raise UsageError(tr("snapshot show does not redact."), did_you_mean(shlex.join(line)))
         if self.nodes and not self.uses_cluster(options):
             raise UsageError(tr("--nodes has no effect on a saved file."), tr("Remove the option."))
         if self.action == "save":
             check_free(Path(self.file), force=self.force)
+
+    def _chosen_file(self, options: SessionOptions) -> str:
+        if self.file or self.action == "save":
+            return self.file
+        return str(demo_path() if options.demo else options.snapshot or "")
 
     def _validate_connections(self) -> None:
         if (self.probe or self.connection) and not (self.connection and self.action == "save"):
@@ -155,7 +179,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> SnapshotResult:
         if self.action == "show":
-            return self._show(frontend)
+            return replace(self, file=self._chosen_file(options))._show(frontend)
         with closing(open_snapshot(options.snapshot or demo_path(), *options.more_files)) as source:
             if source.archive is None:
                 raise UsageError(

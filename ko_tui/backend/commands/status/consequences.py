@@ -38,7 +38,7 @@ POD_KEYS = {"gateway": "connection.gateway", "dns": "connection.dns", "api": "co
 UNVERIFIED = "paths.unverified"
 _POD_ADVICE = {
     "gateway": N_("See where the packet is lost: ko-tui trace {pod} {destination} icmp"),
-    "dns": N_("Find a repair: ko-tui fix {pod} {destination} udp 53"),
+    "dns": N_("See where the packet is lost: ko-tui trace {pod} {destination} udp 53"),
     "api": N_("See where the packet is lost: ko-tui trace {pod} {destination} tcp {port}"),
 }
 _PARTIAL_PHRASES = {**TARGET_PHRASES, "dns": N_("the DNS servers"), "api": N_("the API servers")}

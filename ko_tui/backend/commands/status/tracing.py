@@ -43,6 +43,7 @@ from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.tracer import TargetPort
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
+from ko_tui.backend.paths.trace.targets import API_SERVICE
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database, Table
@@ -52,7 +53,6 @@ T = TypeVar("T")
 
 NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
-_API_SERVICE = "svc/default/kubernetes"
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
 _DECIDING_TABLES = ("Logical_Flow", "Port_Group", "Address_Set", "Port_Binding", "Load_Balancer")
@@ -125,7 +125,7 @@ class _Targets:
 
     def api_server(self) -> TargetCheck:
         """Trace to the Service ``kubernetes`` from the default VPC."""
-        service = self._tracer.endpoints.get(_API_SERVICE)
+        service = self._tracer.endpoints.get(API_SERVICE)
         if service is None or not service.ips or not (ports := service_ports(service)):
             return TargetCheck("api")
         return self._trace("api", service, Protocol.TCP, ports[0].number, self._in_default_vpc)
@@ -311,7 +311,7 @@ def target_services(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
     return [
         end
         for end in endpoints
-        if end.kind == "service" and (end is dns or end.key == _API_SERVICE or end.name.startswith(_VPC_DNS))
+        if end.kind == "service" and (end is dns or end.key == API_SERVICE or end.name.startswith(_VPC_DNS))
     ]
 
 

@@ -18,6 +18,7 @@ from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import PathStep
@@ -25,7 +26,6 @@ from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.verdict import Verdict
 
 DNS_LOOKUP = "dns_lookup"
-DNS_SERVICE = "svc/kube-system/kube-dns"
 
 
 @trace_check

@@ -14,13 +14,14 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.pods import Pod, PodSpec
 from ko_tui.backend.access.source import PODS, PodRef
 from ko_tui.backend.commands.trace.attempts import Prober, Response, describe_error
-from ko_tui.backend.commands.trace.name_lookup import DNS_LOOKUP, DNS_SERVICE
+from ko_tui.backend.commands.trace.name_lookup import DNS_LOOKUP
 from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import find_destination, find_endpoint
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.model import TracePlan
+from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text

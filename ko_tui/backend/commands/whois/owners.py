@@ -67,8 +67,9 @@ class Owner(Struct, frozen=True):
     uuid: str = ""  # of a database row
     selects: str = ""  # a sentence on which pods a policy applies to
     rules: tuple[str, ...] = ()  # a sentence for each rule of a policy
+    inner_subnet: str = ""  # the subnet whose network is ``inner``
 
-    not_in_json: ClassVar = ("network", "uuid", "selects", "rules")
+    not_in_json: ClassVar = ("network", "uuid", "selects", "rules", "inner_subnet")
 
     @property
     def ref(self) -> ObjectRef:
@@ -178,7 +179,22 @@ def build_index(
         owners += _router_ports(cluster)
     except KoError as error:
         problems.append(f"Logical_Router_Port: {error.what}")
-    return OwnerIndex(_with_rule_addresses(owners), problems)
+    return OwnerIndex(_with_inner_subnets(_with_rule_addresses(owners)), problems)
+
+
+def _with_inner_subnets(owners: Sequence[Owner]) -> list[Owner]:
+    """Return the owners, each NAT rule with the subnet that it translates, if only one has that network."""
+    subnets: dict[str, list[Owner]] = {}
+    for subnet in (owner for owner in owners if owner.kind == "Subnet"):
+        for network in subnet.inner.split(","):
+            subnets.setdefault(network, []).append(subnet)
+
+    def named(rule: Owner) -> Owner:
+        candidates = subnets.get(rule.inner.partition(",")[0], ())
+        names = [subnet.name for subnet in candidates if rule.vpc in ("", subnet.vpc)]
+        return replace(rule, inner_subnet=names[0]) if len(names) == 1 else rule
+
+    return [named(owner) if owner.inner and owner.role in _NAT_ROLES else owner for owner in owners]
 
 
 def _with_rule_addresses(owners: Sequence[Owner]) -> list[Owner]:

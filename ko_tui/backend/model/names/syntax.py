@@ -81,6 +81,9 @@ def _all_kinds_by_alias() -> dict[str, str]:
             for alias in (*kind.aliases, name.lower(), kind.resource.plural.replace("-", ""))
         },
         **dict.fromkeys(("ep", "endpoint", "endpoints", "endpointslice", "endpointslices"), "Endpoints"),
+        **dict.fromkeys(("policy", "policies", "netpols"), "NetworkPolicy"),
+        "sgs": "SecurityGroup",
+        "vms": "VirtualMachine",
         **KINDS_BY_ALIAS,
     }
 
@@ -108,6 +111,8 @@ def join_kinds(words: Sequence[str], endpoints: int) -> list[str]:
     At least ``endpoints`` names remain, because a pod can be named like a kind.
     """
     joined = list(words)
+    if " ".join(joined[1:3]) == "API server":  # as the screens print it
+        joined[1:3] = ["api-server"]
     for index in range(2):
         names = list(takewhile(is_name, joined))
         if len(names) > max(endpoints, index + 1) and names[index].lower() in KINDS_BY_ALIAS:

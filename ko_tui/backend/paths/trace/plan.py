@@ -45,6 +45,7 @@ from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.next_hop import ChosenMac, NoDestinationMacError, choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.backend.paths.trace.sender_port import no_common_family
+from ko_tui.backend.paths.trace.targets import with_named_target
 from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
@@ -76,7 +77,7 @@ _ALL_DHCP_SERVERS = {67: "255.255.255.255", 547: "ff02::1:2"}
 
 def prepare_trace(cluster: Cluster, request: TraceRequest, cancel: Cancel | None = None) -> TracePlan:
     """Return :func:`make_plan`, and begin to read what its trace needs: the databases and the nodes."""
-    request = check_request(request)
+    request = check_request(with_named_target(cluster, request))
     if cluster.live:
         cluster.prefetch_database("sb", cancel=cancel)
         cluster.pool.submit(find_reader, cluster, "sb")
@@ -89,7 +90,7 @@ def prepare_trace(cluster: Cluster, request: TraceRequest, cancel: Cancel | None
 
 def make_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
     """Return the plan for a request. Raises UsageError and kinds of ClusterError."""
-    request = check_request(request)
+    request = check_request(with_named_target(cluster, request))
     return plan_between(cluster, request, *_find_endpoints(cluster, request))
 
 

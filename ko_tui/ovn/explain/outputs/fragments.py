@@ -14,11 +14,12 @@ def explain_fragment(text: str) -> ExplainedState | None:
     clues = text_clues(text)
     if not clues:
         return None
-    summary = tr(
-        "Part of an output. Lines recognized: {count} of {total}.",
-        count=len(clues),
-        total=sum(bool(line.strip()) for line in text.splitlines()),
-    )
+    total = sum(bool(line.strip()) for line in text.splitlines())
+    summary = tr("What the text means:")
+    if len(clues) < total:
+        summary = tr(
+            "Part of an output. Lines recognized: {count} of {total}.", count=len(clues), total=total
+        )
     return ExplainedState(summary, sentences(clues, "problems"), sentences(clues, "facts"), kind="fragment")
 
 

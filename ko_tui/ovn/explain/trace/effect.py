@@ -172,6 +172,8 @@ def _built_in_acl(visit: _Visit) -> StageEffect:
 def _acl_owner(stage: ExplainedStage) -> str:
     """Return the policy or security group behind an ACL, else its purpose or its northbound priority."""
     owner = next((owner for owner in stage.objects if owner.kind.endswith(_POLICY_KINDS)), None)
+    if owner is not None and owner.kind == "SecurityGroup" and acl_use(stage.stage) == "acl_sg_deny_all":
+        return tr("the default of security groups")
     if owner is not None:
         return f"{owner.kind} {owner.path}"
     if tier := admin_tier(stage.stage.match):

@@ -20,7 +20,7 @@ from ko_tui.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.render.folding import FRAME
 from ko_tui.screens.frame.demo_guide import GuidedScreen
 from ko_tui.screens.frame.prompt.advice import needs_shell
-from ko_tui.screens.frame.prompt.command_routes import find_route, query_name
+from ko_tui.screens.frame.prompt.command_routes import find_route, line_for_kind, query_name
 from ko_tui.screens.frame.prompt.inline_query import help_lines
 from ko_tui.screens.frame.prompt.session_options import check_session_options, session_options_in
 from ko_tui.screens.frame.prompt.words import split_filter, split_words
@@ -89,6 +89,8 @@ def _run_other(screen: CommandHost, typed: TypedCommand) -> None:
         _run_query(screen, typed, "status")
     elif view := next((view for view, command in every_command() if typed.name in command.colon), ""):
         screen.notices.show(tr(":{name} works on this view: {place}", name=typed.name, place=view), "bad")
+    elif line := line_for_kind(typed.name, typed.args):
+        screen.run_line(f"{shlex.join(typed.before)} {line}")
     else:
         screen.notices.show(tr("Unknown command: {name}. Press ? for help.", name=typed.name), "bad")
 

@@ -7,10 +7,17 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.backend.commands.query_fields import query_words
-from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS, WORKLOADS, parse_resource
+from ko_tui.backend.model.names.syntax import (
+    KINDS_BY_ALIAS,
+    WORKLOADS,
+    describing_command,
+    kind_of,
+    parse_resource,
+)
 from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.queries import QUERIES
-from ko_tui.widgets.commands import Command
+from ko_tui.query_parser import listing_command
+from ko_tui.widgets.commands import EVERYWHERE, Command
 
 if TYPE_CHECKING:
     from ko_tui.query_parser import ParsedCommand
@@ -38,7 +45,7 @@ def _pods(command: ParsedCommand, query: Any) -> Route:
     resource = parse_resource(query.pods, "")
     if resource and resource.kind in (*WORKLOADS, "Pod"):  # the filter of the screen takes only text
         return None
-    if not command.sets_only("namespace", "pods", "by", "problems", "selector"):
+    if not command.sets_only("namespace", "pods", "by", "problems", "selector", "subnet"):
         return None
     namespace = ["-n", command.namespace] if command.namespace else []
     return "pods", f"{shlex.join([*namespace, *query_words(query, without='pods')])} {query.pods}".strip()
@@ -107,3 +114,15 @@ _ROUTES: Mapping[str, Callable[[ParsedCommand, Any], Route]] = {
 def query_name(name: str, command: Command | None) -> str:
     """Return the command of the shell for a name after ``:``, such as ``pods`` for ``po``; "" if there is none."""
     return next((each for each in (name, *(command.colon if command else ())) if each in QUERIES), "")
+
+
+def line_for_kind(word: str, args: str) -> str:
+    """Return the line that shows the objects of a kind, such as ``map`` for ``subnets``; "" for any other word."""
+    kind = kind_of(word)
+    has_name = bool(args) and not args.startswith(("-", "/"))
+    if not kind:
+        view = next((name for name in ("map", "changes") if word in QUERIES[name].synonyms), "")
+        return f"whois {args}" if view == "map" and has_name else view and f"{view} {args}"
+    if view := next((name for command in EVERYWHERE for name in command.colon if kind_of(name) == kind), ""):
+        return f"{view} {args}"
+    return " ".join(describing_command(word, args)) if has_name else f"{listing_command(word)} {args}"

@@ -66,9 +66,16 @@ def _complete(
         return complete_tool_call(text, screen.ko.completion_names) if name in TOOLS else ()
     if command.complete == "file":
         terms = [(f"{name} {term}", "term") for term in _terms(command, args)]
-        return terms + [(f"{name} {file}", "file") for file in _files(command, args, file_suffixes)]
+        return terms + [
+            (f"{name} {file}", _file_kind(file, file_suffixes))
+            for file in _files(command, args, file_suffixes)
+        ]
     request_names(screen, command.complete)
     return [(f"{name} {rest}", kind) for rest, kind in _arguments(screen, command, args)]
+
+
+def _file_kind(name: str, suffixes: Sequence[str]) -> str:
+    return tr("snapshot (K)") if ".kosnap" in suffixes and name.endswith(".kosnap") else "file"
 
 
 def _screen_commands(commands: Sequence[Command], typed: str) -> list[Suggestion]:

@@ -1,0 +1,71 @@
+"""What a newcomer tries in the demo."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
+from ko_tui.screens.trace.result import TraceScreen
+from tests.integration.screens.conftest import Running, open_demo
+from tests.integration.screens.driving import drives
+
+FIREWALLED = "client host-agent tcp 9100"
+
+
+async def test_each_row_of_an_advised_command_gives_all_of_it(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("why web-0")
+        await driven.sees("CRITICAL")
+        await driven.press("G", "enter")
+        assert driven.app.screen.prompt.field.value == "trace default/web-0 svc/kube-system/kube-dns udp 53"
+
+
+async def test_from_the_problems_to_the_pods_of_a_subnet(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("pods --by node")
+        await driven.settled()
+        driven.app.screen.state_reader.read("connections")
+        text = await driven.sees("2 problems: !")
+        assert " pods" in next(line for line in text.splitlines() if "kube-ovn-worker2" in line)
+        await driven.command("subnets")
+        await driven.sees("dhcp-net")
+        await driven.command("pods --subnet vpc2-net")
+        assert "web-0" not in await driven.sees("tenant-a")
+        screen = driven.app.screen
+        screen.table.select("vpc2/tenant-a")
+        await driven.press("right", "right", "right", "enter")
+        await driven.sees(":why vpc2/tenant-a")
+
+
+@drives("openflow.sort")
+async def test_openflow_tables_are_sorted_by_their_counters(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("openflow kube-ovn-worker2")
+        await driven.sees("PACKETS")
+        for counter in ("packets", "drops"):
+            await driven.press("S")
+            await driven.sees(f"BY {counter.upper()}")
+            counts = [getattr(table, counter) or 0 for table in driven.app.screen.shown]
+            assert counts == sorted(counts, reverse=True)
+
+
+async def test_a_firewall_is_exported_and_its_port_is_not_kept(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        screen = await driven.traced(FIREWALLED)
+        texts = [screen.file_text(Path(f"trace.{suffix}")) for suffix in ("txt", "md", "json")]
+        for text in (*texts, screen.copy_text()):
+            assert "dropped in chain INPUT" in text and "DELIVERED" not in text
+        assert all("✖ node/" in text for text in texts[:2])
+        await driven.command("trace from default/server")
+        await driven.sees("9100", "Packet")
+        await driven.type("prod")
+        assert not driven.app.screen.field("port").value
+
+
+async def test_a_verdict_is_provisional_until_the_path_is_read(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        screen = TraceScreen(trace_request(driven.app.screen.session, parse_line(FIREWALLED)))
+        screen.add_return_path = lambda then: None
+        await driven.app.push_screen(screen)
+        await driven.sees("? Allowed so far")
