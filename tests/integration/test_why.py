@@ -24,7 +24,7 @@ from tests.support.saved import MODEL_COMMAND, ON_MODEL
         ("default/pending", 1, "0/3 nodes are available: 3 Insufficient memory."),
         ("vpc2/tenant-b", 1, "no working interface on kube-ovn-worker2\n"),
         ("default/web-0", 1, "a static route sends its traffic to 203.0.113.1"),
-        ("default/web-0", 1, f"{MODEL_COMMAND} fix default/web-0 svc/kube-system/kube-dns udp 53"),
+        ("default/web-0", 1, f"{MODEL_COMMAND} trace default/web-0 svc/kube-system/kube-dns udp 53"),
         ("vpc2/tenant-b", 1, " CRITICAL The port of"),
         ("vpc2/tenant-b", 1, "ovn-controller released the port at 2026-12-23 01:07:41"),
         ("vpc2/tenant-b", 1, "add port request for pod vpc2/tenant-b"),
