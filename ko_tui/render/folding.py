@@ -19,6 +19,8 @@ _OPENING = "（“《【"
 _CLOSING = "，。、；：！？）”》】…"
 _TOKEN = regex(r" +|[^ ]+")
 _COLUMN = regex(r"\S {2,}(?=\S)")
+_TABLE_GAPS = 3
+_TABLE_SAMPLE = 50  # lines
 FRAME = 4  # cells of a line that a panel and its scroll bar take
 MIN_TEXT_WIDTH = 20  # cells that a folded line must have beside its indent
 
@@ -76,6 +78,12 @@ def is_paragraph(line: Line) -> bool:
     """Return whether a line is prose: it has no indent and no columns."""
     text = plain(line)
     return not text.startswith(" ") and _COLUMN.search(text) is None
+
+
+def is_table(lines: Sequence[Line]) -> bool:
+    """Return whether a text begins with rows of many columns, which wrapping would make unreadable."""
+    rows = [len(_COLUMN.findall(plain(line))) >= _TABLE_GAPS for line in lines[:_TABLE_SAMPLE]]
+    return sum(rows) > len(rows) * 3 / 4
 
 
 def _chop(text: str, first: int, rest: int) -> list[str]:

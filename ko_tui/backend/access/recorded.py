@@ -35,6 +35,7 @@ class RecordedCapture(Struct, frozen=True):
     place: str = ""
     ends_outside: bool = False
     notes: tuple[str, ...] = ()
+    path_works: bool | None = True  # the result of the path as it was read before the capture
 
 
 class RecordedResponse(Struct, frozen=True):
@@ -63,6 +64,7 @@ class RecordedProbe(Struct, frozen=True):
     endpoints: dict[_Port, str] = {}  # by source port, from conntrack
     lookup: RecordedLookup | None = None
     has_failed: bool = False
+    path_works: bool | None = True  # the result of the path as it was read before the probe
 
 
 class RecordedPackets(Struct, frozen=True):
@@ -84,6 +86,7 @@ class ConnectionKey(Struct, frozen=True):
     protocol: str
     source_port: _Port = 0
     backend: str = ""
+    receiver: str = ""  # the pod that was named, if the address may lead to another
 
 
 class RecordedConnection(Struct, frozen=True):

@@ -77,8 +77,8 @@ def repair_lines(
         return text_lines(headline, *map(unreadable_text, result.findings), tone="warn")
     if result.works:
         advice = tr(
-            "If it still fails, check that the receiver listens on this port, or watch the real packets: {command}",
-            command=add_cluster_flags(f"ko-tui follow {packet}"),
+            "If it still fails, check that the receiver listens on this port, or trace the whole path: {command}",
+            command=add_cluster_flags(f"ko-tui trace {packet}"),
         )
         return [
             [outcome_piece(result.outcome, result.outcome.headline(tr("OVN forwards this connection.")))],

@@ -13,6 +13,7 @@ from ko_tui.backend.model.facts.drop_counters import can_drop
 from ko_tui.backend.model.flows.openflow import NodeFlows, dump_flows, southbound_rows
 from ko_tui.backend.model.flows.openflow_tables import BUSIEST, busiest_table, stage_of
 from ko_tui.backend.model.flows.pipeline import RuleTable
+from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
@@ -96,6 +97,7 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         previous = self.dump
         if not previous.taken_at:
             self.node = whole_name(session, NODES, self.node)
+            require_node(session, self.node)
         dump = dump_flows(session, self.node, cancel=cancel)
         endpoints: Sequence[Endpoint] = ()
         with suppress(KoError):  # without pods, ports keep OVN's names

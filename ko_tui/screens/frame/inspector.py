@@ -61,12 +61,11 @@ class Inspector:
     def action_explain(self) -> None:
         open_command_prompt(self._screen, "explain ")
 
-    def take_explain(self, argument: str) -> None:
+    def take_explain(self, term: str) -> None:
         """Explain a term of OVN, or the text of a file."""
         # The first paint must not wait for the backend.
         from ko_tui.backend.commands.explain.terms import is_term, unreadable_error
 
-        term = argument.strip("'\"")
         if is_term(term):
             self._screen.run_task(
                 "explain",
@@ -77,9 +76,10 @@ class Inspector:
             )
             return
         try:
-            self.explain(Path(expand_home(argument)).read_text("utf-8", "replace"))
+            self.explain(Path(expand_home(term)).read_text("utf-8", "replace"))
         except OSError as error:
-            self._screen.notices.show_error(unreadable_error(argument, error))
+            advice = tr("Specify a term such as reg0[2], or a file.")
+            self._screen.notices.show_error(unreadable_error(term, error, advice))
 
     def explain(self, text: str) -> None:
         """Explain output of OVN, Open vSwitch or a node, with the names of this cluster."""

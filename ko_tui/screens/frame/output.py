@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 from ko_tui.backend.commands.whois.owners import read_index
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.i18n import N_, tr
-from ko_tui.render.folding import FRAME
+from ko_tui.render.folding import FRAME, is_table
 from ko_tui.render.lines import Line, plain
 from ko_tui.screens.frame.demo_guide import note_results
 from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
@@ -66,12 +66,12 @@ class OutputScreen(TextScreen):
         return lines
 
     def show_result(self, result: list[Line]) -> None:
-        self.view.show_lines(result, stay=True, fold=True)
+        self.view.show_lines(result, stay=True, fold=not is_table(result))
         self.mark_loaded(line_count_text(len(result)))
         note_results(self, [plain(line) for line in result[:1]])
 
     def _show_stream(self) -> None:
-        if self.topic in self.tasks and self._output.lines != self.view.unfolded:
+        if self.topic in self.tasks and self._output.lines != (self.view.unfolded or self.view.lines):
             self.show_result(list(self._output.lines))
 
     def on_screen_suspend(self) -> None:

@@ -81,7 +81,7 @@ class RealPackets:
                 on_text=lambda text: screen.report_progress(cancel, text, latest=True),
                 on_counts=lambda paths: screen.report_progress(cancel, paths),
             )
-            return with_captures(shown, captured(shown, paths))
+            return with_captures(shown, captured(traced, paths))
 
         screen.run_task(
             TOPIC,

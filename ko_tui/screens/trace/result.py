@@ -107,7 +107,6 @@ class TraceScreen(VerdictScreen):
             "trace.record",
             Shortcut.RECORD,
             N_("Save a snapshot with this connection, its probe and its counts"),
-            N_("snapshot"),
         ),
         Command("trace.counts", None, N_("Show packet counters (again: delta)"), colon=("counts",)),
         Command("trace.no-counts", None, N_("Hide counters"), colon=("no-counts",)),
@@ -150,6 +149,8 @@ class TraceScreen(VerdictScreen):
         keys = self.first_keys()
         registers = f"{keys.get('setter', '')} {keys.get('reader', '')}"
         hints = [(keys.get("unfold", ""), tr("unfold")), (registers, tr("register"))]
+        if "record" not in self.unavailable_actions():
+            hints.insert(0, (keys.get("record", ""), tr("snapshot")))
         if self.result.failed_reply:
             hints.insert(0, (keys.get("reply", ""), tr("reply")))
         can_probe = "probe" not in self.unavailable_actions()

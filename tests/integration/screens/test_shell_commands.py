@@ -55,3 +55,20 @@ async def test_what_is_behind_a_window_is_drawn_though_the_window_came_first(run
         await driven.until(lambda: driven.app.current_mode == "netpol")
         driven.app.screen.action_leave()
         await driven.sees("Quit ko-tui?", "np1")
+
+
+async def test_names_and_tables_are_as_in_a_shell(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await driven.command("explain -")
+        await driven.sees("Standard input needs a shell")
+        await driven.command("explain 'reg0[2]")
+        await driven.sees("Unknown term or file: 'reg0[2]")
+        await driven.command("pods -o wide")
+        await driven.sees("NAMESPACE")
+        assert driven.app.screen.view.texts[0].endswith("NOTE")
+        await driven.command("trace -n prod default/client worker2 icmp")
+        await driven.until(lambda: type(driven.app.screen).__name__ == "TraceScreen")
+        assert driven.app.screen.result.plan.destination.key == "node//kube-ovn-worker2"
+        await driven.command("openflow kube-ovn")
+        await driven.sees("Node 'kube-ovn' not found")
+        assert "is not running" not in driven.text()

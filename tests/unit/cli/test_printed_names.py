@@ -20,6 +20,8 @@ from tests.support.saved import ON_MODEL, open_model
 API = "tcp://10.16.0.20:80"
 API6 = "tcp://[fd00:10:16::14]:80"
 ERRORS = {
+    "read tcp 10.16.0.20:80->10.16.0.10:41234: connection reset": API,
+    "write tcp [fd00:10:16::14]:80->[fd00:10:16::a]:4123: write: broken pipe": API6,
     'Get "http://api.prod/health": dial tcp 10.16.0.20:80: i/o timeout': API,
     "read tcp 10.16.0.10:41234->10.16.0.20:80: read: connection reset by peer": API,
     "dial tcp [fd00:10:16::14]:80: connect: no route to host": API6,
@@ -53,7 +55,16 @@ def test_the_destination_in_an_error(text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "text", ["a 10.16.0.20:80 tcp", "10:11:12 error in main.go:80", "error: 10.0.0.1:80, 10.0.0.2:80"]
+    "text",
+    [
+        "a 10.16.0.20:80 tcp",
+        "10:11:12 error in main.go:80",
+        "error: 10.0.0.1:80, 10.0.0.2:80",
+        "listen tcp 10.16.0.12:8080: bind: cannot assign requested address",
+        "bind() to 10.16.0.12:80 failed (99: Cannot assign requested address)",
+        "Error: listen EADDRNOTAVAIL: address not available 10.16.0.12:80",
+        "read tcp 10.16.0.20:50051->10.16.0.10:41234: connection reset",
+    ],
 )
 def test_no_destination_is_guessed(text: str) -> None:
     assert error_target(text) is None
@@ -115,3 +126,8 @@ def test_the_table_of_reach_names_an_unchecked_source_once(capsys: pytest.Captur
     table, _, below = capsys.readouterr().out.partition("\n\n")
     assert "1 Not checked" not in table
     assert below.count("default/underlay") == 1
+
+
+def test_the_error_of_a_listener_is_not_traced(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main([*ON_MODEL, "trace", "client", "listen tcp 10.16.0.12:80: bind: cannot assign"]) == 2
+    assert "exactly one destination" in capsys.readouterr().err

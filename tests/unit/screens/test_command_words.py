@@ -41,6 +41,8 @@ def parse(line: str) -> ParsedCommand:
         ("trace -n prod node//a 10.0.0.1:80", ("trace", "node//a 10.0.0.1:80")),
         ("trace a dial tcp 10.0.0.1:80: i/o timeout", ("trace", "a tcp://10.0.0.1:80")),
         ("status -o json", None),
+        ("trace a b -v", None),
+        ("nb dbstatus", None),
         ("status -n prod", None),
         ("nb status --raw", None),
         ("pods --field-selector spec.nodeName=a", None),
@@ -69,7 +71,7 @@ def test_an_option_of_another_session_is_refused(option: str) -> None:
 
 
 def test_the_options_of_a_trace_set_its_packet() -> None:
-    _, line = find_route(parse("trace -n prod api svc/web tcp 80 ttl=1 --ct new --ct est,rpl -v"))
+    _, line = find_route(parse("trace -n prod api svc/web tcp 80 ttl=1 --ct new --ct est,rpl"))
     assert parse_line(line) == parse_line("prod/api svc/prod/web tcp 80 ttl=1 ct=new;est,rpl")
 
 

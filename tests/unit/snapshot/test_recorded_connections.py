@@ -14,10 +14,12 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.recorded import ConnectionKey, RecordedProbe
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.access.source import DAEMONSETS, PODS, ForbiddenError, Listing
+from ko_tui.backend.access.source import DAEMONSETS, PODS, ForbiddenError, Listing, NotInSnapshotError
 from ko_tui.backend.commands.drops.query import Drops
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.when.query import When
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace
@@ -93,8 +95,9 @@ def test_a_replay_that_differs_from_the_live_trace_is_not_checked(demo: Cluster)
     recorded = uncached(demo).recorded
     for key in (PING, FIREWALLED):
         recorded[key] = replace(recorded[key], works=None)
-        report = trace(demo, f"{key.client} {key.target} {key.protocol}")
-        assert (report.ok, report.reason) == (None, "recorded.differs")
+        for probe in (False, True):
+            report = trace(demo, f"{key.client} {key.target} {key.protocol}", probe=probe)
+            assert (report.ok, report.reason) == (None, "recorded.differs")
 
 
 def test_a_path_without_a_fault_is_not_delivered_after_a_failed_probe(demo: Cluster) -> None:
@@ -155,3 +158,47 @@ def test_a_list_that_fails_leaves_a_gap_in_the_path(
     demo.forget_inventory()
     monkeypatch.setattr(uncached(demo), "list", fail)
     assert "No list." in Walk(predicted, predicted.traced.last_address()).run().record.gap.title
+
+
+def test_a_pod_in_another_vpc_does_not_get_the_recording_of_its_address(demo: Cluster) -> None:
+    line = "client vpc2/tenant-b icmp"
+    assert trace(demo, line).reason == "other_vpc"
+    with pytest.raises(UsageError):
+        trace(demo, line, probe=True)
+    recorded = uncached(demo).recorded
+    recorded[replace(PING, receiver="vpc2/tenant-b")] = replace(recorded[PING], works=False)
+    assert trace(demo, line, probe=True).reason == "other_vpc"
+    assert trace(demo, "client server icmp", probe=True).ok
+
+
+def test_packets_overrule_only_the_path_that_they_were_sent_on(demo: Cluster) -> None:
+    line = "client host-agent tcp 9100"
+    recorded = uncached(demo).recorded
+    packets = recorded[PING].packets
+    recorded[FIREWALLED] = replace(recorded[FIREWALLED], packets=packets)
+    report = trace(demo, line, probe=True)
+    assert (report.ok, report.reason) == (False, "kernel.firewall")
+    assert "recorded.outdated" in {finding.key for finding in report.findings}
+    assert not report.counts and not report.attempt
+    packets = replace(packets, probe=replace(packets.probe, path_works=False))
+    recorded[FIREWALLED] = replace(recorded[FIREWALLED], packets=packets)
+    assert trace(demo, line, probe=True).ok
+
+
+def test_when_reports_a_recorded_failure(demo: Cluster) -> None:
+    result = When(("client host-agent tcp 9100",)).run(demo)
+    assert (result.ok, result.findings[0].key) == (False, "kernel.firewall")
+
+
+def test_why_asks_which_owner_of_an_address_is_meant(demo: Cluster) -> None:
+    with pytest.raises(UsageError, match="2 pods"):
+        Why("dial tcp 10.16.0.11:8080: i/o timeout").run(demo)
+
+
+def test_one_table_is_taken_from_the_saved_dump(demo: Cluster) -> None:
+    def dump(*words: str) -> list[str]:
+        return demo.run(demo.ovs("kube-ovn-worker"), ("ovs-ofctl", "dump-flows", *words)).stdout.splitlines()
+
+    assert dump("br-int", "table=8") == [flow for flow in dump("br-int") if "s, table=8," in flow] != []
+    with pytest.raises(NotInSnapshotError):
+        dump("br-int", "table=8,tcp")

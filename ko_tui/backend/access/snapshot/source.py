@@ -311,14 +311,24 @@ class SnapshotSource:
             return ExecResult(
                 self.archive.read(run.out), self.archive.read(run.err), run.exit_code, run.duration_ms
             )
-        if len(plain_argv) != 4 or plain_argv[:2] != ("ovs-vsctl", "find"):
+        match plain_argv:
+            case ("ovs-vsctl", "find", table, condition):
+                return self._filtered(pod, ("ovs-vsctl", "list", table), _find_records, condition)
+            case ("ovs-ofctl", "dump-flows", bridge, *conditions):
+                dumps = (("ovs-ofctl", *flags, "dump-flows", bridge) for flags in ((), ("--no-stats",)))
+                results = (self._filtered(pod, dump, _table_flows, ",".join(conditions)) for dump in dumps)
+                return next(filter(None, results), None)
+        return None
+
+    def _filtered(
+        self, pod: PodRef, argv: tuple[str, ...], select: Callable[[str, str], str | None], condition: str
+    ) -> ExecResult | None:
+        """Return the part of a saved output that meets a condition; None if that cannot be told."""
+        run = self._runs.get((pod, argv))
+        if run is None or run.exit_code or self.archive is None:
             return None
-        _, _, table, condition = plain_argv
-        listing = self._runs.get((pod, ("ovs-vsctl", "list", table)))
-        records = (
-            None if listing is None else _find_records(self.archive.read(listing.out).decode(), condition)
-        )
-        return None if records is None else ExecResult(records.encode(), b"", 0, 0.0)
+        text = select(self.archive.read(run.out).decode(errors="replace"), condition)
+        return None if text is None else ExecResult(text.encode(), b"", 0, 0.0)
 
     def logs(self, pod: PodRef, *, tail: int = 200, previous: bool = False, **_: Any) -> bytes:
         """Return the last lines of a saved log. Raises NotInSnapshotError for any other."""
@@ -371,3 +381,18 @@ def _find_records(listing: str, condition: str) -> str | None:
     )
     records = listing.rstrip("\n").split("\n\n")
     return "\n".join(f"{record}\n" for record in records if pattern.search(record))
+
+
+def _table_flows(dump: str, condition: str) -> str | None:
+    """Return the flows of a dump; None unless the condition is "" or table=NUMBER. --no-stats omits table 0."""
+    if condition in ("", "table=255"):  # all tables
+        return dump
+    if not re.fullmatch(r"table=(0|[1-9][0-9]{0,2})", condition):
+        return None
+    flows = (line for line in dump.splitlines(keepends=True) if "actions=" in line)
+    return "".join(flow for flow in flows if _table_of(flow) == condition)
+
+
+def _table_of(flow: str) -> str:
+    table = re.search(r"\btable=\d+", flow.partition("actions=")[0])
+    return table[0] if table else "table=0"

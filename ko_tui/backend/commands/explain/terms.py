@@ -28,9 +28,9 @@ def explain_term(text: str, version: OvnVersion) -> ExplainResult:
     return ExplainResult(terms=terms, ok=True, findings=findings)
 
 
-def unreadable_error(name: str, error: OSError) -> UsageError:
+def unreadable_error(name: str, error: OSError, advice: str = "") -> UsageError:
     """Return the error for an argument that is not a term, and cannot be read as a file."""
-    advice = tr("Specify a term such as reg0[2], a file, or - for standard input.")
+    advice = advice or tr("Specify a term such as reg0[2], a file, or - for standard input.")
     if "/" in name or not isinstance(error, FileNotFoundError):
         return UsageError(
             tr("{name} cannot be read: {strerror}.", name=name, strerror=error.strerror), advice

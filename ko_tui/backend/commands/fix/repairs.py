@@ -30,12 +30,14 @@ from ko_tui.backend.model.names.lookup import find_destination, find_source
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.writers.manifests import LEFT_OUT, ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.network.writers.notes import install_notes
+from ko_tui.backend.paths.connection.recorded_failure import recorded_failure
 from ko_tui.backend.paths.diagnosis.cause import Blocker
 from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState
 from ko_tui.backend.paths.reach.reachability import reach_from
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.trace.default_port import with_default_port
+from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
@@ -166,6 +168,8 @@ def find_repairs(cluster: Cluster, copy: DatabaseCopy, request: TraceRequest) ->
         reach, repairs = search.run()
     if reach.reached is not False:  # the copy has neither the state of the nodes nor the cluster's own flows
         reach, _ = reach_from(cluster, request, source)
+    if reach.reached is not False and (failure := recorded_failure(cluster, request)):
+        return _without_repair(request, failure, search.findings)
     return FixResult(
         request,
         works=reach.reached,
@@ -176,6 +180,21 @@ def find_repairs(cluster: Cluster, copy: DatabaseCopy, request: TraceRequest) ->
         repairs=sorted(repairs, key=lambda repair: repair.rank),
         ok=True if repairs else reach.reached,
         findings=search.findings,
+    )
+
+
+def _without_repair(request: TraceRequest, failure: TraceResult, findings: Sequence[Finding]) -> FixResult:
+    """Return the result for a connection that fails outside of OVN."""
+    cause = failure.lost_reply or failure.diagnosis.deciding
+    return FixResult(
+        request,
+        works=failure.works,
+        outcome=failure.outcome,
+        reason=cause.key,
+        cause=cause.title,
+        next_steps=failure.whole.next_steps,
+        ok=failure.works,
+        findings=findings,
     )
 
 

@@ -13,7 +13,7 @@ from ko_tui.backend.commands.follow.segments import (
     missing_packets,
 )
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol
 
 _LARGE_SAMPLE = ENOUGH * 5  # packets, after which a small loss is no longer mistaken for none
@@ -50,12 +50,19 @@ def find_doubt(path: PathCapture) -> Finding | None:
         if len(missing) <= allowed:
             continue
         facts = {"target": target, "count": len(sent) - len(missing), "sent": len(sent)}
-        if is_reply:
-            title = tr("Only {count} of {sent} replies from {target} were seen at the source.", **facts)
-        else:
-            title = tr("Only {count} of {sent} packets were seen at {target}.", **facts)
+        title = tr(_partly_seen_text(bool(is_reply), len(missing) < len(sent)), **facts)
         return Finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
     return path.doubt or _check_unwatched_target(path, target) or _check_unwatched_entry(path, target)
+
+
+def _partly_seen_text(is_reply: bool, has_seen_any: bool) -> str:
+    if is_reply and has_seen_any:
+        return N_("Only {count} of {sent} replies from {target} were seen at the source.")
+    if is_reply:
+        return N_("None of {sent} replies from {target} was seen at the source.")
+    if has_seen_any:
+        return N_("Only {count} of {sent} packets were seen at {target}.")
+    return N_("None of {sent} packets was seen at {target}.")
 
 
 def _check_unwatched_entry(path: PathCapture, target: str) -> Finding | None:

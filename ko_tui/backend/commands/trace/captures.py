@@ -16,7 +16,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.paths.trace.connection_check import went_to
 from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.backend.paths.trace.recorded import as_recorded
+from ko_tui.backend.paths.trace.recorded import as_recorded, unless_outdated
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.escaping import utc_time
@@ -42,7 +42,7 @@ def captured(
     followed = follow_result(paths)
     loss = observed_loss(paths, has_failed=followed.ok is False if has_failed is None else has_failed)
     at = utc_time(cluster_now(result.model.cluster))
-    record = RecordedCapture(at, tuple(with_counts(result, paths).counts))
+    record = RecordedCapture(at, tuple(with_counts(result, paths).counts), path_works=result.works)
     if loss:
         is_outside = loss.facts["last_seen"]["kind"] == "outside"
         return Captured(
@@ -63,7 +63,8 @@ def replayed_capture(record: RecordedCapture) -> Captured:
 
 def with_recorded_capture(result: TraceResult, record: RecordedCapture) -> TraceResult:
     """Return :func:`with_captures` for those of a snapshot."""
-    return with_captures(as_recorded(result, record.at), replayed_capture(record))
+    replayed = with_captures(as_recorded(result, record.at), replayed_capture(record))
+    return unless_outdated(result, replayed, record.path_works, record.is_delivered)
 
 
 def with_captures(result: TraceResult, capture: Captured) -> TraceResult:

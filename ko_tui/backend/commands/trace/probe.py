@@ -28,7 +28,12 @@ from ko_tui.backend.paths.connection.hosts import stack_of
 from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, UNCONFIRMED
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.real_packets import Attempt
-from ko_tui.backend.paths.trace.recorded import as_recorded, packets_not_recorded, recorded_packets
+from ko_tui.backend.paths.trace.recorded import (
+    as_recorded,
+    packets_not_recorded,
+    recorded_packets,
+    unless_outdated,
+)
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import PathStep, StepKind
@@ -95,16 +100,19 @@ def _replayed(result: TraceResult, packets: RecordedPackets) -> TraceResult:
         if capture is None or result.plan.request.hostname:
             raise packets_not_recorded(result.plan)
         return with_recorded_capture(result, capture)
-    result = _probed(as_recorded(result, probe.at), ProbeSource(result.plan, probe), quiet)
+    probed = _probed(as_recorded(result, probe.at), ProbeSource(result.plan, probe), quiet)
+    result = unless_outdated(result, probed, probe.path_works, not probe.has_failed)
     if capture is None or capture == probe.capture:
         return result
-    return with_recorded_capture(result, capture) if capture.loss else replace(result, counts=capture.points)
+    if capture.loss or not result.attempt:
+        return with_recorded_capture(result, capture)
+    return replace(result, counts=capture.points)
 
 
 def _probed(result: TraceResult, source: ProbeSource, on_failure: OnFailure) -> TraceResult:
     lookup = source.look_up() if result.plan.request.hostname else None
     probed = _Probe(result, source, on_failure).run()
-    record = replace(source.record, has_failed=probed.works is False)
+    record = replace(source.record, has_failed=probed.works is False, path_works=result.works)
     probed = replace(probed, packets=RecordedPackets(record, record.capture))
     return _with_lookup(probed, lookup) if lookup else probed
 

@@ -30,6 +30,7 @@ from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.ports.binding import Reserved
 from ko_tui.backend.network.services.proxy import service_proxy
+from ko_tui.backend.paths.connection.recorded_failure import recorded_failure
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import PhysicalMacError, WrongGatewayError
@@ -137,6 +138,8 @@ def _present_problems(cluster: Cluster, plan: TracePlan, last: StateChange) -> l
     if last.works is False or not cluster.has_node_outputs:
         return []
     local = replace(plan, request=replace(plan.request, engine="local"))
+    if failure := recorded_failure(cluster, local.request):
+        return [failure.lost_reply or failure.diagnosis.deciding]
     present = with_return_path(cluster, trace_whole_path(cluster, local))
     parts = (present, present.return_path.result) if present.return_path else (present,)
     for finding in (part.diagnosis.of_packet for part in parts):

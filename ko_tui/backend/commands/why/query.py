@@ -109,6 +109,7 @@ class Why(Query[WhyResult], frozen=True):
             return TraceQuery(words, json=self.json).execute(cluster, cancel, frontend)
         name, port = split_destination(words[0])
         if words[1:] or port:
+            _owning_pod(cluster, name, "", cancel)  # refuses an address that several pods have
             return ReachQuery(words).execute(cluster, cancel, frontend)
         try:
             return self._explain_endpoint(cluster, name, cancel, frontend)
@@ -119,8 +120,9 @@ class Why(Query[WhyResult], frozen=True):
         return _diagnose(cluster, "subnet", name, cancel, frontend)
 
     def _explain_endpoint(self, cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) -> WhyResult:
+        pod = _worst_pod(cluster, name, cancel, frontend)
         endpoint = _find(
-            cluster, _worst_pod(cluster, name, cancel, frontend) or _owning_pod(cluster, name, cancel) or name
+            cluster, pod or _owning_pod(cluster, name, cluster.options.namespace, cancel) or name
         )
         if endpoint.kind == "service":
             return _explain_service(cluster, endpoint, cancel, frontend)
@@ -214,13 +216,13 @@ def _worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) 
     return worst
 
 
-def _owning_pod(cluster: Cluster, address: str, cancel: Cancel) -> str:
+def _owning_pod(cluster: Cluster, address: str, namespace: str, cancel: Cancel) -> str:
     """Return the key of the pod with an address, running or not; "" if none. Raises UsageError for several."""
     if not is_address(address):
         return ""
     owners = whois(cluster, address, cancel=cancel).owners
     pods = [owner for owner in owners if owner.role in ("pod", "attachment", "vm") and owner.subnet]
-    pods = [pod for pod in pods if pod.namespace == cluster.options.namespace] or pods
+    pods = [pod for pod in pods if pod.namespace == namespace] or pods
     if len(pods) > 1:
         raise UsageError(
             tr("{count} pods have the address {address}.", count=len(pods), address=address),

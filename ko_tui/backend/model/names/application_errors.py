@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect
 from typing import NamedTuple
 
 from ko_tui.ovn.addresses import canonical_address
@@ -45,6 +46,14 @@ _FORMS = (
     rf"{_START}{_ADDRESS}(?![\w/]|\.\d)",
 )
 _SOURCE = regex(r"\b(?:client:|server:|from) /?\[?[\da-f]*[.:]\S+(?: \(port \d+\))?")
+_LISTENING = regex(
+    r"(?i)\blisten (?:tcp|udp|E[A-Z]{5})|\bbind\(\)|\b(?:to|not|t) (?:bind|listen)\b|BindException|EADDRINUSE"
+    r"|address (?:already )?in use"
+)
+_SOCKET = regex(
+    r"\b(?:read|write|readfrom|writeto) ((?:tcp|udp)[46]?) (\S{1,60}:(\d{1,5}))->(\S{1,60}:(\d{1,5}))\b"
+)
+_PORT_RANGES = (1024, 32768)  # where the unprivileged ports begin, and the ephemeral ones of Linux
 _QUOTES = regex(r"""["'`\\]""")
 _WEB_PORTS = {"http": "80", "https": "443"}
 
@@ -64,11 +73,17 @@ class ErrorTarget(NamedTuple):
         return self.host
 
 
+def is_error_message(text: str) -> bool:
+    """Return whether a text has several words, and reports a failure."""
+    return len(text) <= MAX_LENGTH and " " in text.strip() and bool(_FAILURE.search(text))
+
+
 def error_targets(text: str) -> list[ErrorTarget]:
     """Return the distinct destinations in an error message; none for any other text."""
-    if len(text) > MAX_LENGTH or " " not in text.strip() or not _FAILURE.search(text):
+    if not is_error_message(text) or _LISTENING.search(text):  # a listener names its own address
         return []
     text = _SOURCE.sub("", _QUOTES.sub("", " ".join(text.split())))
+    text = _SOCKET.sub(_server_ends, text)
     for form in _FORMS:
         if targets := list(dict.fromkeys(filter(None, map(_target, re.finditer(form, text))))):
             return targets
@@ -85,6 +100,15 @@ def as_destination(text: str) -> str:
     """Return the destination in an error message, and any other text as it is."""
     target = error_target(text)
     return target.destination if target else text
+
+
+def _server_ends(socket: re.Match[str]) -> str:
+    """Return the end of Go's ``LOCAL->REMOTE`` whose port is that of a server; both if either can be."""
+    protocol, local, local_port, remote, remote_port = socket.groups()
+    local_range, remote_range = (bisect(_PORT_RANGES, int(port)) for port in (local_port, remote_port))
+    if remote_range == 0 or remote_range < local_range:
+        return f"{protocol} {remote}"
+    return f"{protocol} {local}" if local_range < remote_range else f"{protocol} {remote} {protocol} {local}"
 
 
 def _target(match: re.Match[str]) -> ErrorTarget | None:

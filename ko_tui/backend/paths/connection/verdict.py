@@ -209,7 +209,14 @@ def _real_trace(predicted: TraceResult, walk: Walk) -> TraceResult:
     if leg is None or leg is predicted or not (walk.record.finding or _sends_other_packet(predicted, walk)):
         return predicted
     old = predicted.plan
-    plan = replace(leg.plan, request=old.request, dialled=old.dialled, proxied=old.proxied, sender=old.client)
+    plan = replace(
+        leg.plan,
+        request=old.request,
+        dialled=old.dialled,
+        receiver=old.receiver,
+        proxied=old.proxied,
+        sender=old.client,
+    )
     diagnosis = leg.packet_diagnosis.without_notes({"backend", *ENDPOINT_NOTES})
     choices = predicted.choices if predicted.works else ()
     return replace(leg, plan=plan, packet_diagnosis=diagnosis, choices=choices)

@@ -84,6 +84,7 @@ class TracePlan(Struct, frozen=True):
     )
     sender: Endpoint | None = None  # the client, if the plan starts elsewhere
     dialled: str = ""  # ADDRESS[:PORT] that the client connects to
+    receiver: str = ""  # the pod that was named, if that address may lead to another
 
     @property
     def client(self) -> Endpoint:

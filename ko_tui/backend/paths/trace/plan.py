@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel
@@ -147,6 +147,13 @@ def plan_between(
     return _Planner(cluster, complete, source.nic_to(destination.ips), destination, port_reason).plan()
 
 
+def _may_share_address(source: Endpoint, destination: Endpoint) -> bool:
+    """Return whether the address of a pod may mean another host to a source: it is in another VPC, or has ended."""
+    if destination.kind not in WORKLOAD_KINDS or destination.host_network:
+        return False
+    return destination.vpc not in ("", source.vpc) or destination.phase in ENDED_PHASES
+
+
 def _port_reason(request: TraceRequest, destination: Endpoint) -> str:
     """Return where the number of the destination port comes from; "" if the request has it."""
     if request.dst_port:
@@ -178,6 +185,7 @@ class _Planner:
         self.asked = request
         self.outside = source if source.kind == "address" else None
         self.dialled = ""
+        self.receiver = destination.key if _may_share_address(source, destination) else ""
 
     def plan(self) -> TracePlan:
         if self.source.kind == "address":
@@ -273,6 +281,7 @@ class _Planner:
             request=self.asked,
             sender=self.outside,
             dialled=self.dialled,
+            receiver=self.receiver,
             packet=replace(packet, eth_dst=next_hop.mac),
             source=source,
             destination=self.destination,

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.recorded import ConnectionKey, RecordedConnection, RecordedPackets
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
@@ -16,6 +16,8 @@ from ko_tui.ovn.verdict import Verdict
 
 RECORDED = "recorded"
 RECORDED_FAILURE = "recorded.failure"
+RECORDED_DIFFERS = "recorded.differs"
+RECORDED_OUTDATED = "recorded.outdated"
 HOW_TO_RECORD = N_("Record it on the live cluster: ko-tui snapshot save FILE --connection '{line}'{options}")
 
 
@@ -23,7 +25,9 @@ def connection_key(plan: TracePlan) -> ConnectionKey:
     """Return what identifies the connection of a plan."""
     request = plan.request
     protocol = str(plan.packet.protocol)
-    return ConnectionKey(plan.client.key, plan.dialled, protocol, request.src_port, request.backend)
+    return ConnectionKey(
+        plan.client.key, plan.dialled, protocol, request.src_port, request.backend, plan.receiver
+    )
 
 
 def recorded_connection(cluster: Cluster, plan: TracePlan) -> RecordedConnection | None:
@@ -76,7 +80,7 @@ def checked_replay(result: TraceResult, connection: RecordedConnection) -> Trace
             "The recording gives another result than the live cluster did. Redaction, a failed read or a change "
             "while saving can cause that."
         )
-        result = result.decided_by(verdict_finding("recorded.differs", Verdict.UNKNOWN, title))
+        result = result.decided_by(verdict_finding(RECORDED_DIFFERS, Verdict.UNKNOWN, title))
     result = as_recorded(result, connection.at)
     if result.works and connection.packets.show_failure:
         title = tr("The path shows no fault, but the recorded packets were lost.")
@@ -84,3 +88,21 @@ def checked_replay(result: TraceResult, connection: RecordedConnection) -> Trace
         result = result.with_later_notes(advice)
         return result.with_verdict(verdict_finding(RECORDED_FAILURE, Verdict.UNKNOWN, title))
     return result
+
+
+def unless_outdated(
+    result: TraceResult, replayed: TraceResult, path_works: bool | None, have_arrived: bool
+) -> TraceResult:
+    """Return the trace with its ``replayed`` packets, unless they contradict another path than they were sent on."""
+    probe = result.packets.probe
+    read = as_recorded(result, result.recorded_at)
+    is_same_path = path_works is (probe.path_works if probe else read.works)
+    agrees = replayed.works is read.works and not (have_arrived and read.works is False)
+    if (is_same_path or agrees) and not result.diagnosis.find({RECORDED_DIFFERS}):
+        return replayed
+    title = tr(
+        "The packets of {time} are ignored: the path had another result then.",
+        time=time_text(replayed.recorded_at),
+    )
+    diagnosis = result.packet_diagnosis.without_notes({RECORDED, RECORDED_OUTDATED})
+    return replace(result, packet_diagnosis=diagnosis.followed_by(warning_note(RECORDED_OUTDATED, title)))

@@ -14,7 +14,7 @@ from typing import Any, Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.model.names.application_errors import as_destination
+from ko_tui.backend.model.names.application_errors import as_destination, is_error_message
 from ko_tui.backend.model.names.syntax import (
     from_dns_name,
     hostname_of,
@@ -254,6 +254,8 @@ def connection_words(words: Sequence[str]) -> tuple[list[str], list[str]]:
     if len(words) == 1 and not is_unquoted_error(words[0].split()):
         words = _split_line(words[0])
     words = [f"family={word}" if word in ("-4", "-6") else as_destination(word) for word in words]
+    if any(map(is_error_message, words)):
+        raise UsageError(tr("This error does not name exactly one destination."), tr(_EXAMPLE))
     parts = (
         part for word in words if not _is_setting(word) for part in _ARROW.split(word) if part or not word
     )

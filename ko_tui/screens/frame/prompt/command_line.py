@@ -144,7 +144,21 @@ def _run_query(screen: CommandHost, typed: TypedCommand, name: str) -> None:
     else:
         if session is not None:
             check_session_options(command, session)
-        _open(screen, typed, command, filter_text)
+        if command.name == "trace" and command.namespace and find_route(command):
+            _open_in_namespace(screen, typed, command)
+        else:
+            _open(screen, typed, command, filter_text)
+
+
+def _open_in_namespace(screen: CommandHost, typed: TypedCommand, command: ParsedCommand) -> None:
+    from ko_tui.screens.frame.prompt.node_names import with_node_keys  # it imports the backend
+
+    screen.run_task(
+        "open",
+        lambda session, _: with_node_keys(session, command),
+        lambda resolved: _open(screen, typed, resolved, ""),
+        opens_screen=True,
+    )
 
 
 def _words_and_filter(typed: TypedCommand, name: str) -> tuple[list[str], str]:
@@ -188,6 +202,10 @@ def _open(screen: CommandHost, typed: TypedCommand, command: ParsedCommand, filt
 
 
 def _explain(screen: CommandHost, command: ParsedCommand, query: Any) -> None:
+    if query.file == "-":
+        raise UsageError(
+            tr("Standard input needs a shell."), tr("Specify a term such as reg0[2], or a file.")
+        )
     is_term_or_file = not query.is_archive and (" " not in query.file or os.path.lexists(query.file))
     if is_term_or_file and command.sets_only("file"):
         screen.inspector.take_explain(query.file)

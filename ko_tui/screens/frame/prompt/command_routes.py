@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 Route = tuple[str, str] | None
 """A mode, and the text for ``apply_args`` of its screen."""
+FORM_WORDS = ("from", "to", "edit", "only")  # these only fill in the form of a trace
 _PACKET_FIELDS = ("backend", "ct", "select_id", "engine")
 
 
@@ -31,7 +32,7 @@ def _status(command: ParsedCommand, query: Any) -> Route:
 
 
 def _database(command: ParsedCommand, query: Any) -> Route:
-    return ("status", "") if command.sets_only("action") else None
+    return ("status", "") if query.action == "status" and command.sets_only("action") else None
 
 
 def _pods(command: ParsedCommand, query: Any) -> Route:
@@ -62,10 +63,10 @@ def _trace(command: ParsedCommand, query: Any) -> Route:
     """Return the form with the line of a packet, in which ``--ct new`` is ``ct=new``."""
     from ko_tui.backend.paths.trace.request import connection_words  # only a trace needs it
 
-    if not command.sets_only("namespace", "words", "verbose", *_PACKET_FIELDS):
+    if not command.sets_only("namespace", "words", *_PACKET_FIELDS):
         return None
     words = list(query.words)
-    if words[:1] in (["from"], ["to"], ["edit"], ["only"]):  # these only fill in the form
+    if words and words[0] in FORM_WORDS:
         words[1:2] = (qualified(word, command.namespace) for word in words[1:2])
         return "trace", " ".join([*words, *_settings(query)])
     positional, settings = connection_words(words)

@@ -31,7 +31,12 @@ def redact_connection(redactor: TextRedactor, connection: RecordedConnection) ->
     packets = connection.packets
     return RecordedConnection(
         ConnectionKey(
-            text(key.client), text(key.target), text(key.protocol), key.source_port, text(key.backend)
+            text(key.client),
+            text(key.target),
+            text(key.protocol),
+            key.source_port,
+            text(key.backend),
+            text(key.receiver),
         ),
         connection.at,
         connection.works,
@@ -51,6 +56,7 @@ def _redact_probe(redactor: TextRedactor, probe: RecordedProbe | None) -> Record
         {port: redactor.text(endpoint) for port, endpoint in probe.endpoints.items()},
         lookup and replace(lookup, hostname=redactor.text(lookup.hostname), text=_LOOKUP),
         probe.has_failed,
+        probe.path_works,
     )
 
 
@@ -69,6 +75,7 @@ def _redact_capture(redactor: TextRedactor, capture: RecordedCapture | None) -> 
         redactor.text(capture.place),
         capture.ends_outside,
         (_NOTE,) if capture.notes else (),
+        capture.path_works,
     )
 
 
