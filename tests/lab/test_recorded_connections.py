@@ -78,7 +78,6 @@ async def test_the_trace_screen_saves_its_probe_and_counts(
             await driven.press("p")
             await driven.until(lambda: screen.result.attempt is not None)
         await driven.sees("K snapshot")
-        print(driven.text())
         app.save_folder = tmp_path
         await driven.press("K", "enter")
         await driven.sees("Saved to")

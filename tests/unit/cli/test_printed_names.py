@@ -129,5 +129,5 @@ def test_the_table_of_reach_names_an_unchecked_source_once(capsys: pytest.Captur
 
 
 def test_the_error_of_a_listener_is_not_traced(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([*ON_MODEL, "trace", "client", "listen tcp 10.16.0.12:80: bind: cannot assign"]) == 2
+    assert main([ON_MODEL, "trace", "client", "listen tcp 10.16.0.12:80: bind: cannot assign"]) == 2
     assert "exactly one destination" in capsys.readouterr().err
