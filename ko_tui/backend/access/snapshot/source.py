@@ -323,7 +323,7 @@ class SnapshotSource:
     def _filtered(
         self, pod: PodRef, argv: tuple[str, ...], select: Callable[[str, str], str | None], condition: str
     ) -> ExecResult | None:
-        """Return the part of a saved output that meets a condition; None if that cannot be told."""
+        """Return the part of a saved output that meets a condition; None if it is missing or not supported."""
         run = self._runs.get((pod, argv))
         if run is None or run.exit_code or self.archive is None:
             return None
