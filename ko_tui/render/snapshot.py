@@ -71,14 +71,8 @@ def _connection_texts(manifest: SnapshotManifest) -> Iterator[str]:
     if manifest.connections:
         yield tr("  recorded connections:")
     for connection in manifest.connections:
-        key = connection.key
-        words = (
-            f"    {key.client} {key.target} {key.protocol}",
-            f"src-port={key.source_port}" if key.source_port else "",
-            key.backend and f"--backend {key.backend}",
-            "--probe" if connection.packets.probe or connection.packets.capture else "",
-        )
-        yield " ".join(filter(None, words))
+        has_packets = connection.packets.probe or connection.packets.capture
+        yield f"    {connection.key.line()}{' --probe' if has_packets else ''}"
 
 
 def _failure_texts(manifest: SnapshotManifest) -> Iterator[str]:

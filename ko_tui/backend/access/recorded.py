@@ -9,6 +9,8 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from ko_tui.ovn.packet import split_port
+
 _Time = Annotated[str, Meta(pattern=r"^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:]{8}Z\Z")]
 _Port = Annotated[int, Meta(ge=0, le=0xFFFF)]
 _Count = Annotated[int, Meta(ge=0, le=1 << 32)]
@@ -87,6 +89,16 @@ class ConnectionKey(Struct, frozen=True):
     source_port: _Port = 0
     backend: str = ""
     receiver: str = ""  # the pod that was named, if the address may lead to another
+
+    def line(self) -> str:
+        """Return the words with which ``trace`` replays it."""
+        port = split_port(self.target)[1]
+        ends = (self.receiver, self.protocol, port) if self.receiver else (self.target, self.protocol)
+        settings = (
+            self.source_port and f"src-port={self.source_port}",
+            self.backend and f"backend={self.backend}",
+        )
+        return " ".join(str(word) for word in (self.client, *ends, *settings) if word)
 
 
 class RecordedConnection(Struct, frozen=True):

@@ -284,6 +284,10 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         distinct = {id(state): state for state in self.states.values()}
         self.query_one(ListPanel).set_titles(title, legend(distinct.values()))
 
+    def unavailable_actions(self) -> Sequence[str]:
+        """Return the actions that the key bar leaves out."""
+        return ("capture",) if self.session and not self.session.live else ()
+
     def on_screen_resume(self) -> None:
         self.state_reader.use_shared_traces()
         show_hint(self)

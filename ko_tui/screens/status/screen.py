@@ -10,15 +10,13 @@ from textual.widget import Widget
 
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.render.finding import finding_page, finding_text
 from ko_tui.render.lines import plain
-from ko_tui.render.status.health import health_lines
 from ko_tui.screens.frame.age import is_old
 from ko_tui.screens.frame.demo_guide import show_hint
 from ko_tui.screens.frame.links import object_named_in
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.status.board import CHECKING, Board
-from ko_tui.screens.status.tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
+from ko_tui.screens.status.overview import FIND, PAUSE, OverviewScreen
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.commands import Command, object_command
@@ -105,11 +103,16 @@ class StatusScreen(OverviewScreen):
 
     def show_result(self, result: Overview) -> None:
         if self.overview is None:
-            show_hint(self)
+            self._show_first_hint()
         if self.overview is None or _problems(result) != _problems(self.overview):
             self._load_changes()  # a write has probably caused or ended one
         self.trace_connections(self._show_traced)
         self._show_overview(result)
+
+    def _show_first_hint(self) -> None:
+        if self.session and getattr(self.session.source, "recorded", None) and not self.ko.dashboard:
+            self.notices.show(tr("This snapshot has recorded connections. Press 3 to list them."), "accent")
+        show_hint(self)
 
     def _show_overview(self, overview: Overview) -> None:
         self.overview = overview
@@ -169,6 +172,8 @@ class StatusScreen(OverviewScreen):
             self.navigator.begin_visit("pods", "")
 
     def _open_problem(self, entry: ListedProblem) -> None:
+        from ko_tui.render.finding import finding_page
+
         if entry.command and not self.ko.dashboard:
             self.run_line(entry.command)
         else:
@@ -176,7 +181,7 @@ class StatusScreen(OverviewScreen):
 
     def action_tables(self, section: str = "summary") -> None:
         if self.health is not None:
-            self.app.push_screen(StatusTablesScreen(self, section, self._show_overview))
+            self.app.push_screen(make_screen("status tables", self, section, self._show_overview))
         else:
             self.notices.warn(tr("Not recorded for this time.") if self.overview else tr("No result yet."))
 
@@ -189,11 +194,13 @@ class StatusScreen(OverviewScreen):
         entry = self.board.selected
         if entry is None:
             return None
-        text = f"{entry.check.object} svc/{entry.check.object} {finding_text(entry.check)}"
+        text = f"{entry.check.object} svc/{entry.check.object} {self.current_node()}"
         return lambda session: object_named_in(session, text)
 
     def current_node(self) -> str:
         """Return the text of the selected problem, which names pods, components or a node; or the node of a drop."""
+        from ko_tui.render.finding import finding_text
+
         if self.focused is self.board.drops:
             return drops.node if (drops := self.board.drops.selected) else ""
         entry = self.board.selected
@@ -207,6 +214,9 @@ class StatusScreen(OverviewScreen):
 
     def save_text(self) -> str:
         """Return what ``ko-tui status -o wide`` prints, and the problems that only this screen has."""
+        from ko_tui.render.finding import finding_text
+        from ko_tui.render.status.health import health_lines
+
         if self.health is None:
             return ""
         lines = health_lines(self.health, self.app.size.width)

@@ -26,10 +26,10 @@ from ko_tui.screens.trace.engine_choice import EngineChoice
 from ko_tui.screens.trace.fields import ENDPOINT_FIELDS, FieldError, field_problem, request_of
 from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.screens.trace.preview import Previewer
-from ko_tui.screens.trace.recent import recent_traces, remember_trace
+from ko_tui.screens.trace.recent import recent_traces, recorded_traces, remember_trace
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.bars import KeyBar
-from ko_tui.widgets.choice_list import ChoiceList, matches_title
+from ko_tui.widgets.choice_list import ChoiceItem, ChoiceList, matches_title
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import Field, FieldInput
 from ko_tui.widgets.panel import Panel
@@ -244,10 +244,18 @@ class BuilderScreen(FormScreen):
         else:
             previewer.show_waiting(request.line())
 
+    def _known_traces(self) -> tuple[str, list[ChoiceItem]]:
+        """Return the recent traces with their title. An empty form also lists those of a snapshot."""
+        recent = recent_traces(self)
+        recorded = [] if self.field("source").value else recorded_traces(self, self.matcher.endpoints)
+        if not recorded:
+            return tr("recent traces"), recent
+        return tr("recent and recorded traces" if recent else "recorded traces"), recent + recorded
+
     def offer_choices(self) -> None:
         """List the endpoints that match the focused field, or else the recent traces."""
         name = self.focused_field
-        recent = recent_traces(self)
+        recent_title, recent = self._known_traces()
         text = ""
         matches = []
         if name in ENDPOINT_FIELDS and not self.form.is_known(name):
@@ -260,7 +268,7 @@ class BuilderScreen(FormScreen):
         elif isinstance(self.focused, ChoiceList):
             return
         else:
-            self.choices.offer(tr("recent traces"), recent)
+            self.choices.offer(recent_title, recent)
         title = self.choices.title
         self.query_one("#choices-panel", Panel).set_titles(title[:1].upper() + title[1:])
         self._set_layout("-no-choices", is_set=not self.choices.items)

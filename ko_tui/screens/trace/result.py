@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import shlex
+import shutil
 from collections.abc import Iterable, Sequence
+from functools import cache
 from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
@@ -166,6 +168,7 @@ class TraceScreen(VerdictScreen):
         packets = recorded_packets(session, plan)
         works = {
             "probe": plan.can_be_probed and (session.live or packets.probe),
+            "fix": _has_northd(),
             "follow": session.live or packets.capture,
             "record": session.live and plan.request.is_ordinary,
         }
@@ -429,3 +432,8 @@ class TraceScreen(VerdictScreen):
         rows = (path_line(path, row, COPY_WIDTH, {}) for row in path.rows(Weight.MINOR))
         lines = [*export.summary_lines(self.result), *(plain(row).rstrip() for row in rows)]
         return "\n".join([*lines, shlex.join(self.result.plan.ovn_trace)]) + "\n"
+
+
+@cache
+def _has_northd() -> bool:
+    return shutil.which("ovn-northd") is not None

@@ -61,7 +61,9 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
         await driven.press("enter")
         assert {row.node for row in table.shown()} == {"kube-ovn-worker"}
         table.select("vpc2/tenant-a")
-        await driven.press("tab", "down", "enter")
+        await driven.press("tab")
+        await driven.settled()
+        await driven.press("down", "enter")
         await driven.until(lambda: [row.name for row in table.shown()] == ["tenant-a", "tenant-b"])
         await driven.press("escape", "escape", "escape")
         assert table.current.key == "node//kube-ovn-worker" and not table.narrowed

@@ -61,3 +61,10 @@ async def test_the_selected_problem_is_in_sight(running: Running) -> None:
         await driven.press("G")
         assert problems.selected is problems.items[-1]
         await driven.sees(*(text.strip() for text in problems.texts[problems.cursor :]))
+
+
+async def test_a_snapshot_leads_to_its_recorded_failures(running: Running) -> None:
+    async with running(open_session=open_demo, settings=Settings(demo_hints=False)) as driven:
+        await driven.sees("Press 3")
+        await driven.press("3")
+        await driven.sees("172.18.0.3:9100", "failed  node/kube-ovn-worker")
