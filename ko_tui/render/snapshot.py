@@ -70,9 +70,10 @@ def _connection_texts(manifest: SnapshotManifest) -> Iterator[str]:
     """Yield the recorded connections, as ``trace`` takes them."""
     if manifest.connections:
         yield tr("  recorded connections:")
-    for connection in manifest.connections:
+    for connection in sorted(manifest.connections, key=lambda item: not item.has_failed):
         has_packets = connection.packets.probe or connection.packets.capture
-        yield f"    {connection.key.line()}{' --probe' if has_packets else ''}"
+        line = f"    {connection.key.line()}{' --probe' if has_packets else ''}"
+        yield f"{line}  # {tr('failed')}" if connection.has_failed else line
 
 
 def _failure_texts(manifest: SnapshotManifest) -> Iterator[str]:

@@ -77,7 +77,10 @@ def owner_details(owner: Owner) -> str:
 def _owner_lines(owner: Owner) -> list[Line]:
     addresses = one_line(", ".join(owner.addresses))
     heading: Line = [(f"{owner.title} ", ""), (one_line(owner.name), "strong"), (f"  {addresses}", "name")]
-    return [heading, *text_lines(owner_details(owner), *_policy_details(owner), tone="dim", indent="  ")]
+    return [
+        heading,
+        *text_lines(owner_details(owner), owner.underlay, *_policy_details(owner), tone="dim", indent="  "),
+    ]
 
 
 def _policy_details(owner: Owner) -> Iterator[str]:

@@ -12,6 +12,7 @@ from msgspec import Meta, Struct
 from ko_tui.ovn.packet import split_port
 
 _Time = Annotated[str, Meta(pattern=r"^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:]{8}Z\Z")]
+_Word = Annotated[str, Meta(pattern=r"^(?!-)\S*\Z")]  # of a suggested command, where it must not be an option
 _Port = Annotated[int, Meta(ge=0, le=0xFFFF)]
 _Count = Annotated[int, Meta(ge=0, le=1 << 32)]
 
@@ -83,12 +84,12 @@ class RecordedPackets(Struct, frozen=True):
 class ConnectionKey(Struct, frozen=True):
     """A connection, however its ends were named. ``target`` is the ``ADDRESS[:PORT]`` that the client connects to."""
 
-    client: str
-    target: str
-    protocol: str
+    client: _Word
+    target: _Word
+    protocol: _Word
     source_port: _Port = 0
-    backend: str = ""
-    receiver: str = ""  # the pod that was named, if the address may lead to another
+    backend: _Word = ""
+    receiver: _Word = ""  # the pod that was named, if the address may lead to another
 
     def line(self) -> str:
         """Return the words with which ``trace`` replays it."""
@@ -108,3 +109,7 @@ class RecordedConnection(Struct, frozen=True):
     at: _Time
     works: bool | None
     packets: RecordedPackets = RecordedPackets()
+
+    @property
+    def has_failed(self) -> bool:
+        return self.works is False or self.packets.show_failure

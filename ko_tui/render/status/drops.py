@@ -40,7 +40,7 @@ def _row(trend: DropTrend, traffic: DroppedTraffic, host: str, width: int) -> Li
     rate = rate_text(drops).rjust(_RATE)
     room = max(0, width - len(rate) - bars - _NOVELTY - 5)
     subject = _traffic_text(traffic) or (drops.owner.path if drops.owner else "")
-    subject = "" if subject in drops.rule or subject == drops.node else f"{subject}  "
+    subject = "" if subject in _rule_text(drops) or subject == drops.node else f"{subject}  "
     subject = cut(one_line(subject), room // 2 + 2, middle=True)
     rule = cut(one_line(_rule_text(drops)), room - cell_len(subject))
     room -= cell_len(subject + rule)
@@ -71,7 +71,8 @@ def _traffic_text(traffic: DroppedTraffic) -> str:
 
 
 def _rule_text(drops: RuleDrops) -> str:
-    return drops.owner_label if drops.owner_label and drops.owner_label in drops.rule else drops.rule
+    is_of_policy = drops.reason in ("acl", "reject") and not drops.owner_label.startswith(("Pod ", "Subnet "))
+    return drops.owner_label if drops.owner_label and is_of_policy else drops.rule
 
 
 def _novelty_text(trend: DropTrend) -> str:

@@ -15,7 +15,7 @@ from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, section, spaced
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, section, spaced, text_lines
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import connection_lines, connection_summary, ping_summary
 from ko_tui.render.status.databases import database_table, leader_table
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.commands.status.query import Status, StatusResult
     from ko_tui.render.page import Page
 
+MAX_RECORDED = 5
 _LEGEND = (
     ("LAG", N_("members: log entries not committed or applied yet")),
     ("", N_("nodes: configuration changes (nb_cfg) not applied yet")),
@@ -53,7 +54,16 @@ def render_status(result: StatusResult, query: Status, page: Page) -> list[Line]
     cluster = f"{time.strftime('%H:%M:%S')}  {result.cluster_label}" if query.watch else result.cluster_label
     render = health_lines if query.output_format == "wide" else _brief_lines
     headline, summary, *rest = render(result.health, page.text_width, cluster=cluster)
-    return [headline, with_version(summary, result.health, page.text_width), *rest]
+    summary = with_version(summary, result.health, page.text_width)
+    return [headline, summary, *rest, *_recorded_failures(result.recorded_failures, page)]
+
+
+def _recorded_failures(failures: Sequence[str], page: Page) -> list[Line]:
+    commands = [page.options.command_line("trace", *line.split()) for line in failures[:MAX_RECORDED]]
+    if rest := failures[MAX_RECORDED:]:
+        more = tr("+{count} more", count=len(rest))
+        commands.append(join(": ", (more, page.options.command_line("snapshot", "show"))))
+    return section(f" {tr('Recorded connections that failed')}", text_lines(*commands, indent="   "))
 
 
 def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:

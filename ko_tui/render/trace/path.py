@@ -57,7 +57,9 @@ def path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
 def whole_path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
     """Return the picture of a path, and its steps outside of OVN. A last hop whose kernel drops it is marked."""
     hops = without_repeated_notes(trace.hops, trace.headline)
-    places = {step.place for step in trace.steps if step.kind == "drop" and step.place}
+    places = {
+        step.place for step in trace.steps if step.kind == "drop" and step.place and step.part != "socket"
+    }
     if hops and hops[-1].label in places:
         hops[-1] = replace(hops[-1], kind="drop", note="")
     return [*picture(hops, width, nodes=trace.nodes, is_underlay=trace.is_underlay), *step_lines(trace.steps)]

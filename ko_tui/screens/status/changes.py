@@ -22,6 +22,7 @@ from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.screens.frame.timeline import TimeLine
+from ko_tui.util.clock import now
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.panel import ListPanel
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
     from ko_tui.screens.frame.links import ObjectLookup
 
+RELOAD_SECONDS = 5.0  # the age from which the list is read again when it is opened
 HEADING = N_("Changes, newest first")
 
 
@@ -53,7 +55,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             "changes.unfold",
             Shortcut.UNFOLD,
             N_("Show or hide pods that were created and deleted"),
-            N_("pods"),
+            N_("all"),
             action="pods",
         ),
         object_command("changes"),
@@ -139,7 +141,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             self.table.empty = tr(
                 "No changes affect {name}. To specify a time, use --since.", name=self.subject
             )
-        self.table.show(rows)
+        self.table.show(rows, follow=True)
         if self.subject and rows:
             self.pane.display = True
         count = plural(len(rows), "{count:,} change", "{count:,} changes", none="no changes")
@@ -173,6 +175,17 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
                 show_effect,
                 label=tr("comparing connections"),
             )
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (
+            (("enter", tr("object")),)
+            if self.pane.display and self.focused is self.table
+            else super().hints()
+        )
+
+    def on_screen_resume(self) -> None:
+        if self.session and self.session.live and 0 < self.taken_at < now() - RELOAD_SECONDS:
+            self.load()
 
     def activate_line(self) -> None:
         """Open the effect of a change, and from there its object."""

@@ -183,8 +183,8 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             self.notices.warn(unread[0].title)
         elif is_first and not self._selected and (summary := top_rule(self.table.rows)):
             self.notices.show(summary)
-        elif is_first_rate and not report.dropped:
-            self.notices.show(uncounted_text())
+        elif is_first_rate:  # the rates replace the summary of the totals
+            self.notices.show("" if report.dropped else uncounted_text())
 
     def _record_rates(self, drops: DropReport) -> None:
         """Keep the rates of the last minute, for the rows that dropped anything in it."""
@@ -220,6 +220,11 @@ class DropsScreen(DetailsScreen[RuleDrops]):
 
     def crumbs(self) -> Sequence[str]:
         return (self._selected.node if self._selected else "",)
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (
+            (("enter", tr("flow")),) if self.pane.display and self.focused is self.table else super().hints()
+        )
 
     def activate_line(self) -> None:
         """Open the details of a rule, and from there its flow."""

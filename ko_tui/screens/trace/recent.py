@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.access.recorded import RecordedConnection
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.trace.recorded import recorded_connections
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import split_port
 from ko_tui.screens.frame.worker import WorkerScreen
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.request import TraceRequest
 
 MAX_LISTED = 100
-LINE_WIDTH = 38  # cells that align most recorded connections
+LINE_WIDTH = 38  # cells that align most traces
 
 
 def remember_trace(screen: WorkerScreen, request: TraceRequest, outcome: Outcome, **more: str) -> None:
@@ -38,24 +39,19 @@ def recent_traces(screen: WorkerScreen) -> list[ChoiceItem]:
 
 def recorded_traces(screen: WorkerScreen, endpoints: Sequence[Endpoint]) -> list[ChoiceItem]:
     """Return the connections that the open snapshot has recorded, those that failed first."""
-    recorded = getattr(screen.session.source, "recorded", {}) if screen.session else {}
+    recorded = recorded_connections(screen.session) if screen.session else []
     if not recorded:
         return []
     owners = by_address(end for end in endpoints if end.kind == "node" or not end.host_network)
     owners |= {address: [end] for end in endpoints if end.kind == "service" for address in end.ips}
-    ordered = sorted(recorded.values(), key=_has_failed, reverse=True)
-    return [_recorded_choice(connection, owners) for connection in ordered[:MAX_LISTED]]
-
-
-def _has_failed(connection: RecordedConnection) -> bool:
-    return connection.works is False or connection.packets.show_failure
+    return [_recorded_choice(connection, owners) for connection in recorded[:MAX_LISTED]]
 
 
 def _recorded_choice(connection: RecordedConnection, owners: Mapping[str, Sequence[Endpoint]]) -> ChoiceItem:
     line = connection.key.line()
     receivers = owners.get(split_port(connection.key.target)[0], ())
     name = receivers[0].display_key if len(receivers) == 1 else ""
-    state = tr("failed") if _has_failed(connection) else ""
+    state = tr("failed") if connection.has_failed else ""
     return ChoiceItem(line, line.ljust(LINE_WIDTH), f"{state:<6}  {name}", "bad" if state else "name")
 
 
@@ -66,7 +62,7 @@ def _choice(entry: Mapping[str, Any]) -> ChoiceItem:
     summary = f"{label} {age}"
     if name := entry.get("name"):
         return ChoiceItem(line, str(name), f"{summary}  {line}", "accent")
-    return ChoiceItem(line, line, summary, "name")
+    return ChoiceItem(line, line.ljust(LINE_WIDTH), summary, "name")
 
 
 def _cluster_name(screen: WorkerScreen) -> str:

@@ -60,9 +60,9 @@ def test_a_key_after_another_context_waits_for_its_screens(tmp_path: Path) -> No
 @pytest.mark.slow
 def test_what_another_program_has_written_is_redrawn(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
-        shown = terminal.until(lambda text: "Fault 1 of 5" in text and "2 problems" in text)
-        overwritten = shown.splitlines()[4][:30]
-        terminal.written += b"\x1b[5;1HBroadcast message from root"
+        shown = terminal.until(lambda text: "Fault 1 of 5" in text and "cannot reach DNS" in text)
+        overwritten = shown.splitlines()[0][:30]
+        terminal.written += b"\x1b[1;1HBroadcast message from root"
         assert "Broadcast" in terminal.text()
         terminal.type(b"\x0c")
-        terminal.until(lambda text: text.splitlines()[4].startswith(overwritten) and "Fault 1 of 5" in text)
+        terminal.until(lambda text: text.splitlines()[0].startswith(overwritten) and "Fault 1 of 5" in text)

@@ -41,7 +41,7 @@ async def test_changes_with_their_effect(running: Running, size: tuple[int, int]
         assert driven.app.screen.pane.display, "the details follow the cursor"
         await driven.press("tab", "escape")
         assert not driven.app.screen.pane.display, "closed by one Esc"
-        await driven.press("up", "enter", "enter")
+        await driven.press("up", "o")
         await driven.sees("kind: NetworkPolicy")
         await driven.press("escape", "escape", "z")
         await driven.sees("job-1")

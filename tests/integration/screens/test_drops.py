@@ -64,8 +64,10 @@ async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> N
         await driven.press("tab", "tab", "d")
         assert not driven.app.screen.pane.display
         await driven.press("P")
-        await driven.sees("ovn-controller created this flow")
-        await driven.press("o")
+        await driven.until(lambda: type(driven.app.screen).__name__ == "NodeFlowsScreen")
+        await driven.sees("/table=")
+        await driven.settled()
+        await driven.press("escape", "o")
         await driven.sees("kind: Pod", "name: multi")
         await driven.press("escape", "L")
         await driven.until(lambda: driven.app.screen.crumbs()[-1:] == ("kube-ovn-worker",))

@@ -54,12 +54,9 @@ def test_each_cell_agrees_with_its_trace(open_cluster: Callable[[], Cluster]) ->
         if (request := cell.request(endpoints[key]))
     }
     agreeing = {(Outcome.ALLOWED, Outcome.DELIVERED), *((outcome, outcome) for outcome in Outcome)}
-    if (
-        open_cluster is open_model
-    ):  # OVN does not decide its path to the API server; only a trace goes further
-        pairs = {
-            cell: pair for cell, pair in pairs.items() if (cell[1], pair[0]) != ("api", Outcome.NOT_CHECKED)
-        }
+    agreeing.add(
+        (Outcome.NOT_CHECKED, Outcome.ALLOWED)
+    )  # a trace allows what leaves for the physical network
     assert len(pairs) > 30
     assert {cell: pair for cell, pair in pairs.items() if pair not in agreeing} == {}
 

@@ -110,6 +110,8 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
         ):
             problem = tr("Missing action: save or show.")
             words = ["show" if Path(args[0]).is_file() else "save", *args]
+            if args[0] in ("info", "list", "ls", "describe", "get"):
+                words = ["show", *args[1:]]
         else:
             return args
         raise UsageError(problem, did_you_mean(shlex.join(["ko-tui", "snapshot", *words])))

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Annotated, Any, ClassVar, NoReturn
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
@@ -31,6 +32,7 @@ from ko_tui.backend.network.control_plane.restore import RestoreHealth
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.paths.reach.reachability import any_endpoint
+from ko_tui.backend.paths.trace.recorded import recorded_connections
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.escaping import utc_time
@@ -92,8 +94,9 @@ class StatusResult(Result, frozen=True, kw_only=True):
     history: UtcTimeline | None
     health: Health
     cluster_label: str
+    recorded_failures: Sequence[str] = ()  # of a snapshot, each as the words of its trace
 
-    not_in_json: ClassVar = ("health", "cluster_label")
+    not_in_json: ClassVar = ("health", "cluster_label", "recorded_failures")
 
     @property
     def unchecked_parts(self) -> list[str]:
@@ -136,7 +139,8 @@ class Status(Query[StatusResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> StatusResult:
         if self.watch:
             self._watch(cluster, cancel, frontend)
-        return self._read(cluster, cancel)
+        failed = [item.key.line() for item in recorded_connections(cluster) if item.has_failed]
+        return replace(self._read(cluster, cancel), recorded_failures=failed)
 
     def _read(self, cluster: Cluster, cancel: Cancel) -> StatusResult:
         scope = StatusScope(

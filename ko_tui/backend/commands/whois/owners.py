@@ -68,8 +68,9 @@ class Owner(Struct, frozen=True):
     selects: str = ""  # a sentence on which pods a policy applies to
     rules: tuple[str, ...] = ()  # a sentence for each rule of a policy
     inner_subnet: str = ""  # the subnet whose network is ``inner``
+    underlay: str = ""  # a phrase on the physical network of its subnet
 
-    not_in_json: ClassVar = ("network", "uuid", "selects", "rules", "inner_subnet")
+    not_in_json: ClassVar = ("network", "uuid", "selects", "rules", "inner_subnet", "underlay")
 
     @property
     def ref(self) -> ObjectRef:

@@ -16,7 +16,7 @@ from ko_tui.backend.access.kinds.base import AddressOwner
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.registry import KINDS, LISTED_KINDS, kinds_of
 from ko_tui.backend.access.kinds.services import ServiceCIDR, rule_of_service
-from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet, Vlan
 from ko_tui.backend.access.progress import cancellable
 from ko_tui.backend.access.source import NODES, Cancel, NotFoundError, NotInSnapshotError, UnknownNameError
 from ko_tui.backend.commands.query import Frontend, Query, Result, argument
@@ -37,7 +37,7 @@ from ko_tui.backend.model.names.lookup import find_subject
 from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of, parse_resource, split_destination
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks, in_ranges, parse_networks, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import MAC
@@ -110,7 +110,27 @@ class Whois(Query[WhoisResult], frozen=True):
                 result = whois(cluster, key, cancel=cancel)
         for problem in result.problems:
             frontend.note(problem)
+        if len(result.owners) == 1:
+            (owner,) = result.owners
+            return replace(
+                result, owners=[replace(owner, underlay=read_or("", _underlay_of, cluster, owner))]
+            )
         return result
+
+
+def _underlay_of(cluster: Cluster, owner: Owner) -> str:
+    """Return the VLAN, provider network and interface of an owner's subnet; "" for an overlay. Raises ClusterError."""
+    get = cluster.source.get
+    subnet = owner.name if owner.kind == "Subnet" else owner.subnet
+    name = Subnet(get(Subnet.resource, "", subnet)).spec.vlan if subnet else ""
+    if not name:
+        return ""
+    vlan = Vlan(get(Vlan.resource, "", name)).spec
+    provider = ProviderNetwork(get(ProviderNetwork.resource, "", vlan.provider)).spec
+    place = tr(
+        "VLAN {id} on {provider}" if vlan.id else "untagged on {provider}", id=vlan.id, provider=vlan.provider
+    )
+    return join(", ", (place, tr("default interface {name}", name=provider.default_interface)))
 
 
 def _objects_of_kind(cluster: Cluster, text: str, cancel: Cancel) -> WhoisResult | None:

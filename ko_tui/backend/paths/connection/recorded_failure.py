@@ -15,7 +15,7 @@ def recorded_failure(cluster: Cluster, request: TraceRequest) -> TraceResult | N
     """Return the replay of a connection whose path or packets failed when it was saved; None for any other."""
     plan = None if cluster.live else read_or(None, make_plan, cluster, request)
     recording = recorded_connection(cluster, plan) if plan else None
-    if not (plan and recording and (recording.works is False or recording.packets.show_failure)):
+    if not (plan and recording and recording.has_failed):
         return None
     from ko_tui.backend.paths.connection.verdict import with_whole_connection  # loads many parsers
 

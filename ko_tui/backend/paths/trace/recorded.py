@@ -30,6 +30,11 @@ def connection_key(plan: TracePlan) -> ConnectionKey:
     )
 
 
+def recorded_connections(cluster: Cluster) -> list[RecordedConnection]:
+    """Return all connections of a snapshot, those that failed first."""
+    return sorted(getattr(cluster.source, "recorded", {}).values(), key=lambda item: not item.has_failed)
+
+
 def recorded_connection(cluster: Cluster, plan: TracePlan) -> RecordedConnection | None:
     """Return the recording of a connection. A live cluster, an earlier time and a changed copy have none."""
     connections: Mapping[ConnectionKey, RecordedConnection] = getattr(cluster.source, "recorded", {})
