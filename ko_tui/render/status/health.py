@@ -221,7 +221,12 @@ def _node_cells(chassis: ChassisHealth, name_width: int) -> list[Piece]:
 
 
 def _leader_lines(health: Health) -> list[Line]:
-    lines: list[Line] = []
+    lines: list[Line] = [
+        [(f" {database.upper():<24}", ""), (one_line(f"{member.pod}  {member.node}"), "dim")]
+        for database, members in health.plane.members.items()
+        for member in members
+        if member.status.is_leader
+    ]
     for lease in health.plane.leases:
         age = tr("age unknown") if lease.age is None else tr("renewed {age:.0f} s ago", age=lease.age)
         is_late = (lease.age or 0) > lease.duration * 2

@@ -19,6 +19,7 @@ WITH_JSON = {
     "why": "why vpc2/tenant-b",
     "whois-pod": "whois 10.16.0.11",
     "whois-underlay": "whois 192.168.100.10",
+    "why-policy": "why sg1",
     "whois-free": "whois 10.16.0.200",
     "pods": "pods",
     "follow": "follow default/client default/server icmp",

@@ -64,6 +64,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.selected_pods import why_empty
@@ -115,9 +116,12 @@ class Why(Query[WhyResult], frozen=True):
             return self._explain_endpoint(cluster, name, cancel, frontend)
         except UnknownNameError:
             subnets = matching_names(name, (subnet.name for subnet in read_or((), cluster.objects, SUBNETS)))
-            if name not in subnets and not (subnets and is_shortened(name)):
-                raise
-        return _diagnose(cluster, "subnet", name, cancel, frontend)
+            if name in subnets or (subnets and is_shortened(name)):
+                return _diagnose(cluster, "subnet", name, cancel, frontend)
+            if policy := read_or(None, _policy_named, cluster, name, cancel):
+                frontend.note(tr("only its rules are shown. To see whom it blocks: ko-tui reach POD"))
+                return policy
+            raise
 
     def _explain_endpoint(self, cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) -> WhyResult:
         pod = _worst_pod(cluster, name, cancel, frontend)
@@ -141,6 +145,15 @@ def _explain_pod(cluster: Cluster, nic: Endpoint, cancel: Cancel, frontend: Fron
     with frontend.interruptible(tr("stopping")):
         result = report_result(explain_network(cluster, nic, cancel))
     return replace(result, has_steps=True, source="" if nic.why_untraceable else nic.key)
+
+
+def _policy_named(cluster: Cluster, name: str, cancel: Cancel) -> WhoisResult | None:
+    """Return the policies or security groups with a name, without a verdict; None if there are none."""
+    result = whois(cluster, name, cancel=cancel)
+    owners = [
+        item for item in result.owners if item.kind in POLICY_KINDS and name in (item.name, item.object_name)
+    ]
+    return replace(result, owners=owners, ok=None) if owners else None
 
 
 def _other_kind(cluster: Cluster, alias: str, name: str, cancel: Cancel, frontend: Frontend) -> ReportResult:
