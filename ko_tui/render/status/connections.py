@@ -41,7 +41,8 @@ def connection_summary(connections: PodConnections | None) -> list[Line]:
             counts = tr("{text}, {count:,} partly", text=counts, count=check.partly)
         if check.blocked_by_policy:
             counts = join(", ", (counts, tr("{count:,} blocked by policy", count=check.blocked_by_policy)))
-        pieces.append((f"{'  ' if pieces else ' '}{tr(TARGET_NAMES[check.target])} ", "dim"))
+        name = "API" if check.target == "api" else tr(TARGET_NAMES[check.target])
+        pieces.append((f"{'  ' if pieces else ' '}{name} ", "dim"))
         pieces.append((counts, sign(state)[1] if is_problem(state) else ""))
     return [[(f" {tr('Allowed:')}", "dim"), *pieces]] if pieces else []
 

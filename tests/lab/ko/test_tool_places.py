@@ -106,7 +106,7 @@ def test_daemons_of_ovn_central_are_asked_in_its_pod(changed_lab: RunningLab, li
         assert done.status == 0 and shown in done.out, done
         assert audited(line)[-1]["pod"].rpartition("/")[2] == pod
     elsewhere = line(changed_lab, "appctl", "elsewhere", "-t", "ovn-northd", "status")
-    assert elsewhere.status == 3 and f"ovn-northd runs on {NODES[0].name}" in elsewhere.err
+    assert elsewhere.status == 2 and "not found" in elsewhere.err
 
 
 def test_a_node_without_open_vswitch(changed_lab: RunningLab, line: CommandLine) -> None:

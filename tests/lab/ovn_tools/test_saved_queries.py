@@ -184,7 +184,7 @@ def test_a_file_that_was_cut_off_is_reported(tmp_path: Path, capfd: pytest.Captu
 def test_the_openflow_of_a_saved_node_is_dumped(capfd: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "ofctl", "kube-ovn-worker", "dump-flows", "br-int"]) == 0
     assert capfd.readouterr().out.count("cookie=0x") > 1000
-    assert main([ON_MODEL, "ofctl", "kube-ovn-worker", "dump-flows", "br-int", "table=8"]) != 0
+    assert main([ON_MODEL, "ofctl", "kube-ovn-worker", "dump-flows", "br-int", "table=8,tcp"]) != 0
     assert "Not in this snapshot" in capfd.readouterr().err
 
 

@@ -202,3 +202,9 @@ def test_one_table_is_taken_from_the_saved_dump(demo: Cluster) -> None:
     assert dump("br-int", "table=8") == [flow for flow in dump("br-int") if "s, table=8," in flow] != []
     with pytest.raises(NotInSnapshotError):
         dump("br-int", "table=8,tcp")
+
+
+@pytest.mark.parametrize("client", ["--help", "default/client --help"])
+def test_a_recorded_connection_names_no_option(client: str) -> None:
+    with pytest.raises(msgspec.ValidationError):
+        msgspec.convert({"client": client, "target": "10.16.0.11", "protocol": "icmp"}, ConnectionKey)

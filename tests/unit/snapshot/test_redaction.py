@@ -13,10 +13,10 @@ from typing import Any
 
 import msgspec
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.recorded import RecordedConnection, RecordedLookup
+from ko_tui.backend.access.recorded import ConnectionKey, RecordedConnection, RecordedLookup
 from ko_tui.backend.access.snapshot.archive import (
     FORMAT,
     Archive,
@@ -120,6 +120,11 @@ class Planter:
     def in_record(self, value: Any) -> Any:
         """Plant words in all texts, except those whose form is checked when the file is opened."""
         match value:
+            case ConnectionKey():  # its texts have no spaces
+                parts = map(self.in_json, astuple(value))
+                return ConnectionKey(
+                    *("/".join(part.split()) if isinstance(part, str) else part for part in parts)
+                )
             case msgspec.Struct():
                 names = set(value.__struct_fields__) - {"at", "result"}
                 return replace(
