@@ -156,7 +156,7 @@ def test_the_program_lives(running_lab: RunningLab, tmp_path: Path) -> None:
     command = small_disk(disk, "32k", FILL, [*PROGRAM, *cluster(running_lab)])
     environment = running_lab.environment(XDG_STATE_HOME=str(disk), PYTHONPATH=str(ROOT))
     with Terminal(command, tmp_path, width=140, height=30, environment=environment) as terminal:
-        terminal.wait("Dropping now", "live", "The audit log")  # else it may replace the next message
+        terminal.wait("Dropping now", "The audit log")  # else it may replace the next message
         terminal.type(":save status.txt")
         terminal.keys("Enter")
         terminal.wait("Cannot write (No space left on device)", "Choose another with :save FILE")

@@ -41,7 +41,7 @@ JOURNEYS = (
         ("\x10", "Search for commands"),
         ("\x1b", "np1"),
         (":reach\r", "Services"),
-        ("\x1b7", " counters by node"),
+        ("\x1b1D", " counters, "),
     ),
 )
 

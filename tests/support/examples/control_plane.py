@@ -59,6 +59,13 @@ def _status(old: str, new: str, node: str = FOLLOWER) -> _Change:
     return lambda cluster: cluster.edit_output(node, _STATUS, partial(re.sub, old, new))
 
 
+def _second_leader(old: str, new: str) -> _Change:
+    """Edit the status of a follower. Unlike a follower, a leader has recent messages from all servers."""
+    return lambda cluster: cluster.edit_output(
+        FOLLOWER, _STATUS, lambda text: re.sub(r"last msg \d+", "last msg 100", re.sub(old, new, text))
+    )
+
+
 def _update(kind: str, key: str, part: str, **fields: Any) -> _Change:
     return lambda cluster: cluster.edit_object(
         kind, f"kube-system/{key}", lambda item: item[part].update(fields)
@@ -145,8 +152,8 @@ EXAMPLES = [
     Example(raft_quorum.NoLeader, NB, _output(_STATUS, _STOPPED, LEADER)),
     Example(raft_quorum.NoQuorum, NB, _lose_quorum),
     Example(raft_quorum.TwoClusters, NB, _status(r"Cluster ID: \w{4} \(\w{4}", "Cluster ID: ffff (ffff")),
-    Example(raft_quorum.SplitBrain, NB, _status("Role: follower", "Role: leader")),
-    Example(raft_quorum.OldLeader, NB, _status("follower\nTerm: .*", "leader\nTerm: 1")),
+    Example(raft_quorum.SplitBrain, NB, _second_leader("Role: follower", "Role: leader")),
+    Example(raft_quorum.OldLeader, NB, _second_leader("follower\nTerm: .*", "leader\nTerm: 1")),
     Example(raft_quorum.Disagreement, NB, _status("Leader: .*", "Leader: ffff")),
     Example(raft_members.SilentMember, NB, _output(_STATUS, _STOPPED, FOLLOWER)),
     Example(raft_members.CutOff, NB, _status("cluster member", DISCONNECTED)),

@@ -57,6 +57,8 @@ def test_each_cell_agrees_with_its_trace(open_cluster: Callable[[], Cluster]) ->
     agreeing.add(
         (Outcome.NOT_CHECKED, Outcome.ALLOWED)
     )  # a trace allows what leaves for the physical network
+    if open_cluster is open_model:  # its source routes break paths to the API server beyond OVN
+        agreeing.add((Outcome.NOT_CHECKED, Outcome.FAILS))
     assert len(pairs) > 30
     assert {cell: pair for cell, pair in pairs.items() if pair not in agreeing} == {}
 
