@@ -66,6 +66,8 @@ class LinkPane(SidePane):
         self._paint()
 
     def _visible_links(self) -> list[int]:
+        if not self.size:  # a key can arrive before the pane is laid out
+            return list(self._links)
         row = -round(self.scroll_target_y)
         visible = []
         for index, line in enumerate(self._lines):

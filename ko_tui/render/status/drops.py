@@ -85,7 +85,9 @@ def no_drops_line(drops: CurrentDrops) -> Line:
     """Return the line in place of an empty list. It has no tick, since some losses have no counter."""
     if not drops.nodes_read:
         return signed("unknown", tr("Not checked"))
-    return signed("info", tr("No drops counted") if drops.has_rates else tr("No drops counted by OpenFlow"))
+    return signed(
+        "info", tr("No drops counted") if drops.covers_kernels else tr("No drops counted by OpenFlow")
+    )
 
 
 def drops_note(drops: CurrentDrops, shown: int) -> str:

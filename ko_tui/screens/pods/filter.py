@@ -106,16 +106,15 @@ def row_pattern(text: str) -> str:
 class PodTableFilter:
     """Applies filters to the table of a screen, and looks up in the cluster what they need.
 
-    ``states`` are the network states by endpoint key. ``on_closest`` is called when the closest rows are shown in
-    place of an empty table.
+    ``states`` are the network states by endpoint key. ``on_lookup`` is called when a lookup has changed the rows.
     """
 
     def __init__(
-        self, screen: TableScreen[Endpoint], states: Mapping[str, PodCells], on_closest: Callable[[], object]
+        self, screen: TableScreen[Endpoint], states: Mapping[str, PodCells], on_lookup: Callable[[], object]
     ) -> None:
         self._screen = screen
         self._states = states
-        self._on_closest = on_closest
+        self._on_lookup = on_lookup
         self._selector = ""
         self._selected_uids: frozenset[str] | None = (
             None  # None without a selector, and while it is looked up
@@ -161,6 +160,7 @@ class PodTableFilter:
         def selected(uids: frozenset[str]) -> None:
             self._selected_uids = uids
             self.apply(screen.filter_text())
+            self._on_lookup()
 
         screen.run_task(
             "labels",
@@ -186,4 +186,4 @@ class PodTableFilter:
         if any(closest) and not len(table.matching):
             table.show_closest(*closest)
             self._screen.update_title()
-            self._on_closest()
+            self._on_lookup()

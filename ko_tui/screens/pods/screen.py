@@ -15,6 +15,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.frame.demo_guide import FIRST_POD, show_hint
 from ko_tui.screens.frame.links import object_of_endpoint
+from ko_tui.screens.frame.pacing import is_shown
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
 from ko_tui.screens.pods.column_commands import ColumnCommands
 from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
@@ -137,7 +138,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.states: dict[str, PodCells] = {}  # by endpoint key; shared with the columns and the filter
         self.state_reader = StateReader(self, self._show_states)
         self.updates = InventoryUpdates(self, self._update_rows)
-        self._filter = PodTableFilter(self, self.states, self.show_details)
+        self._filter = PodTableFilter(self, self.states, self._describe_rows)
         self._columns = ColumnCommands(self)
         self.add_commands(self._columns, EndpointCommands(self))
         self._notice_is_on_list = False  # so it may be cleared, unlike a message from another screen
@@ -264,6 +265,9 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.states.clear()
         self.states.update(states)
         self.table.read_again(lambda row: row.key in changed)
+        self._describe_rows()
+
+    def _describe_rows(self) -> None:
         self._summarize()
         self.show_details()
 
@@ -274,6 +278,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
         table = self.table
         keys = {key for key, state in self.states.items() if state.has_problem}
+        if keys and table.narrowed:
+            keys &= {row.key for row in table.shown()}
         title = tr(HEADINGS[table.by])
         if keys:
             rows = [table.rows[index] for index in table.order]
@@ -308,6 +314,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def filter_changed(self, text: str) -> None:
         self._filter.apply(text)
+        if not self.typing:
+            self._summarize()
         if text and self.table.by:
             self.table.select_first_row()
 
@@ -336,8 +344,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def _group_by(self, by: str) -> None:
         self.table.group_by(by)
         self._read_subnets()
-        self._summarize()
-        self.show_details()
+        self._describe_rows()
 
     def _read_subnets(self) -> None:
         def read(session: Cluster, _cancel: Cancel) -> dict[str, SubnetFacts]:
@@ -354,7 +361,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             show({})
             self.notices.warn(error.what)
 
-        if self.is_current and self.inventory is not None and self.table.by == "subnet":
+        if is_shown(self) and self.inventory is not None and self.table.by == "subnet":
             self.run_task("subnets", read, show, on_error=fail)
 
     def action_unfold(self) -> None:

@@ -61,9 +61,10 @@ async def test_names_open_their_pods_and_escape_returns(running: Running) -> Non
         await driven.press("enter")
         assert {row.node for row in table.shown()} == {"kube-ovn-worker"}
         table.select("vpc2/tenant-a")
-        await driven.press("tab")
-        await driven.settled()
-        await driven.press("down", "enter")
+        driven.app.screen.action_other_pane()
+        driven.app.screen.pane.action_step(1)  # as if typed ahead, before the pane is laid out
+        await driven.until(lambda: driven.app.screen.pane.has_focus)
+        await driven.press("enter")
         await driven.until(lambda: [row.name for row in table.shown()] == ["tenant-a", "tenant-b"])
         await driven.press("escape", "escape", "escape")
         assert table.current.key == "node//kube-ovn-worker" and not table.narrowed

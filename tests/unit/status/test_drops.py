@@ -9,12 +9,14 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.drops.counters import RuleDrops
 from ko_tui.backend.commands.drops.details import DroppedTraffic, dropped_traffic, trace_form_line
-from ko_tui.backend.commands.status.drops import CurrentDrops, DropTrend, next_trend
+from ko_tui.backend.commands.status.drops import CurrentDrops, DropTrend, current_drops, next_trend
 from ko_tui.backend.commands.status.schedule import Schedule
-from ko_tui.backend.model.facts.drop_counters import is_foreign_drop
+from ko_tui.backend.model.facts.drop_counters import NodeCounters, is_foreign_drop
 from ko_tui.ovn.output.dump_flows import parse_line
 from ko_tui.render.lines import plain
 from ko_tui.render.status.drops import drop_rows
+from ko_tui.util.clock import now
+from tests.integration.screens.recorded import open_recorded
 from tests.support.saved import open_model
 
 DAY = 86_400
@@ -112,3 +114,11 @@ def test_a_node_that_drops_is_read_out_of_turn_once() -> None:
     schedule.record_drops([first])
     assert first in schedule.choose_nodes(nodes, []).due
     assert first not in schedule.choose_nodes(nodes, []).due
+
+
+@pytest.mark.parametrize("failed", [(), ("tc",)])
+def test_a_failed_tool_leaves_the_kernel_unchecked(failed: tuple[str, ...]) -> None:
+    cluster = open_recorded()
+    for age in (INTERVAL, 0):
+        drops = current_drops(cluster, {"node-1": NodeCounters(now() - age, {}, failed_tools=failed)}, 1)
+    assert drops.covers_kernels == (not failed)

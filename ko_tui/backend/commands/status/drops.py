@@ -70,7 +70,7 @@ class CurrentDrops(Struct, frozen=True):
     nodes: int = 0
     nodes_read: int = 0
     age: float | None = None  # seconds, of the oldest reading; None for a saved cluster
-    has_rates: bool = False  # of all nodes that were read. One reading cannot show drops in the kernel.
+    covers_kernels: bool = False  # that takes two readings of each node, and all its tools
 
 
 class _NodeTrends(Struct, frozen=True):
@@ -109,7 +109,9 @@ def current_drops(cluster: Cluster, counters: Mapping[str, NodeCounters], nodes:
         nodes=nodes,
         nodes_read=len(by_node),
         age=max((state.age for state in by_node.values() if cluster.live), default=None),
-        has_rates=all(state.has_rates for state in by_node.values()),
+        covers_kernels=all(
+            state.has_rates and state.counters.failed_tools == () for state in by_node.values()
+        ),
     )
 
 

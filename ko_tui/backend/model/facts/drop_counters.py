@@ -160,7 +160,7 @@ def _read_in_batch(cluster: Cluster, node: str) -> NodeCounters | None:
         return None
     counters = parse_filtered(run, selection, last.get(node), ovn_version(cluster))
     last[node] = replace(counters, flows={}, command="")
-    return counters
+    return replace(counters, failed_tools=_missing_tools(run))
 
 
 def is_foreign_drop(flow: OpenFlow) -> bool:
@@ -170,11 +170,14 @@ def is_foreign_drop(flow: OpenFlow) -> bool:
 
 def with_kernel_state(cluster: Cluster, node: str, run: CommandRun, counters: NodeCounters) -> NodeCounters:
     """Add the state of the tunnel device and the tools that failed, from the output of the filter script."""
-    links = parse_links(run.stdout)
-    failed = failed_tools(run.stdout)
-    if "ovs-netdev" in (link.name for link in links):  # the userspace datapath has its own conntrack
-        failed = tuple(tool for tool in failed if tool != "conntrack")
-    return replace(counters, broken_device=check_tunnel_device(cluster, node, links), failed_tools=failed)
+    device = check_tunnel_device(cluster, node, parse_links(run.stdout))
+    return replace(counters, broken_device=device, failed_tools=_missing_tools(run))
+
+
+def _missing_tools(run: CommandRun) -> tuple[str, ...]:
+    """Return the tools whose counters are missing. The userspace datapath has its own conntrack."""
+    in_userspace = any(link.name == "ovs-netdev" for link in parse_links(run.stdout))
+    return tuple(tool for tool in failed_tools(run.stdout) if not (in_userspace and tool == "conntrack"))
 
 
 def _saved_device(cluster: Cluster, node: str) -> BrokenDevice | None:
