@@ -45,7 +45,7 @@ def main() -> None:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="ko-bench-")))
         lab = stack.enter_context(BigLab(PODS))
         meter = stack.enter_context(closing(Meter(lab)))
-        load_proxy_rules(lab.cluster, lab.shape, Shape(SERVICES * REPLICAS))
+        load_proxy_rules(lab.cluster, lab.shape.nodes, Shape(SERVICES * REPLICAS))
         programs = [Program.ko_tui("now", ROOT)]
         if baseline := export_baseline(folder):
             programs.append(Program.ko_tui("baseline", baseline))

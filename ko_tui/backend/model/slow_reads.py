@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from math import inf
@@ -26,17 +27,44 @@ class SlowRead(NamedTuple):
 
 def read_in_parallel(cluster: Cluster, reads: Iterable[SlowRead]) -> None:
     """Call the functions, and ignore their errors. Those of one node share their execs."""
-    by_node: dict[str, list[Callable[[], object]]] = {}
-    for read in reads:
-        by_node.setdefault(read.node, []).append(partial(run_check, read.function))
+    by_node = _by_node(reads)
     tasks = by_node.pop("", [])
     tasks += (partial(_read_node, cluster, node, functions) for node, functions in by_node.items())
     list(map_parallel(tasks, lambda task: task()))
 
 
+def start_reading(cluster: Cluster, reads: Iterable[SlowRead]) -> None:
+    """Begin reads without waiting. If another thread reads one of their nodes first, they share its execs."""
+    by_node = _by_node(reads)
+    for function in by_node.pop("", []):
+        cluster.pool.submit(function)
+    for node, functions in by_node.items():
+        _queue_of(cluster, node).waiting.append(functions)
+        cluster.pool.submit(_read_node, cluster, node, ())
+
+
+def _by_node(reads: Iterable[SlowRead]) -> dict[str, list[Callable[[], object]]]:
+    by_node: dict[str, list[Callable[[], object]]] = {}
+    for read in reads:
+        by_node.setdefault(read.node, []).append(partial(run_check, read.function))
+    return by_node
+
+
+class _NodeQueue:
+    def __init__(self) -> None:
+        self.lock = threading.Lock()
+        self.waiting = deque[Sequence[Callable[[], object]]]()
+
+
+def _queue_of(cluster: Cluster, node: str) -> _NodeQueue:
+    return cluster.cache.get((_NodeQueue, node), _NodeQueue, max_age=inf).value
+
+
 def _read_node(cluster: Cluster, node: str, functions: Sequence[Callable[[], object]]) -> None:
-    # A second thread waits, and then finds the facts in the cache.
-    with cluster.cache.get((_read_node, node), threading.Lock, max_age=inf).value:
+    queue = _queue_of(cluster, node)
+    with queue.lock:  # a second thread waits, and then finds the facts in the cache
+        while queue.waiting:
+            functions = [*functions, *queue.waiting.popleft()]
         cluster.runner.gather(functions)
 
 

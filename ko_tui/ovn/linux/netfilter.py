@@ -22,6 +22,7 @@ _NAT_PRIORITIES = {"PREROUTING": -100, "OUTPUT": -100, "INPUT": 100, "POSTROUTIN
 _QUOTED = r'"(?:[^"\\]|\\.)*"'
 # The first word of a text may look like an option.
 _OPTION = regex(rf" (! )?(--?[\w-]+)((?:(?:(?<=comment)|(?<=prefix)) -\S*)?(?: +(?:{_QUOTED}|[^\s!-]\S*))*)")
+_LISTED_RULE = regex(rf'(-A \S+(?:{_QUOTED}|[^"])*?) -c (\d+) (\d+)( .*|)')
 _ONE_DESTINATION = regex(r"(?:\S+ )?-A \S+ -d ([\d.]+(?=/32 )|[\da-f:]+(?=/128 ))")
 
 
@@ -34,6 +35,7 @@ class Table:
         self.is_legacy = is_legacy
         self.policies: dict[str, str] = {}
         self.lines: dict[str, list[str]] = {}
+        self.omitted: tuple[str, ...] = ()  # the prefixes of the chains that were not read
 
     def chain(self, name: str) -> Sequence[NatRule] | None:
         """Return the rules of a chain with their options; None if the table does not have it."""
@@ -86,6 +88,22 @@ def parse_tables(text: str) -> list[Table]:
         elif line.startswith("# Table `") and (_UNREADABLE in line or "incompatible base-chains" in line):
             tables.append(Table(line.split()[2].strip("`'"), is_readable=False))
     return tables
+
+
+def as_saved(table: str, listing: str) -> str:
+    """Return the output of ``iptables -v -S`` as that of ``iptables-save -c``. Raises ValueError for any other line."""
+    return "\n".join((f"*{table}", *map(_saved_line, listing.splitlines()), "COMMIT\n"))
+
+
+def _saved_line(line: str) -> str:
+    if rule := _LISTED_RULE.fullmatch(line):
+        return f"[{rule[2]}:{rule[3]}] {rule[1]}{rule[4]}"
+    match line.split():
+        case ["-P", chain, policy, "-c", packets, size]:
+            return f":{chain} {policy} [{packets}:{size}]"
+        case ["-N", chain]:
+            return f":{chain} - [0:0]"
+    raise ValueError(line)
 
 
 def split_extensions(words: str) -> list[tuple[str, str, dict[str, str]]]:

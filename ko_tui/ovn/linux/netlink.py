@@ -7,7 +7,7 @@ only if each field that the rules of a table load and compare is one that iptabl
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 _FAMILIES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}  # NFPROTO_*
@@ -35,7 +35,7 @@ def parse_nft_tables(text: str) -> list[ListedTable]:
     foreign = set()
     for number, name, *loads in map(str.split, rest.splitlines()):
         family = _FAMILIES.get(int(number), "ip")
-        if not all(_is_of_iptables(family, bytes.fromhex(load)) for load in loads):
+        if not are_of_iptables(family, loads):
             foreign.add((family, name))
     return [ListedTable(*table, table in foreign) for table in _active_tables(bytes.fromhex(reply))]
 
@@ -47,8 +47,12 @@ def with_only_names(line: str, rename: Callable[[str], str]) -> str:
         return b"".join(_table_message(family, rename(name)) for family, name in tables).hex()
     number, name, *loads = line.split()
     family = _FAMILIES.get(int(number), "ip")
-    is_of_iptables = all(_is_of_iptables(family, bytes.fromhex(load)) for load in loads)
-    return f"{_FAMILY_NUMBERS[family]} {rename(name)}" + ("" if is_of_iptables else " 00")
+    return f"{_FAMILY_NUMBERS[family]} {rename(name)}" + ("" if are_of_iptables(family, loads) else " 00")
+
+
+def are_of_iptables(family: str, loads: Iterable[str]) -> bool:
+    """Return whether iptables itself writes all these expressions, which are in hex. Raises ValueError."""
+    return all(_is_of_iptables(family, bytes.fromhex(load)) for load in loads)
 
 
 def _table_message(family: str, name: str) -> bytes:

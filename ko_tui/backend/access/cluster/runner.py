@@ -107,20 +107,24 @@ class CommandRunner:
         self.allows_batches = mode != STRICT and bool(getattr(source, "runs_batches", False))
         # False from the first batch that the cluster refuses, as the admission policy of an older ko-tui does.
         self.runs_batches = self.allows_batches
+        # False where outputs are saved or replayed: those must be complete, to answer any later question.
+        self.reads_selectively = self.allows_batches
 
     def with_source(self, source: Source) -> CommandRunner:
         """Return a runner with the same guard and audit log, for another source of the same cluster."""
         return CommandRunner(source, self._guard, self._audit, self._mode)
 
     def with_listener(self, on_run: Callable[[CommandRun], None]) -> CommandRunner:
-        """Return a runner that also reports each command that has ended, including those of a batch."""
+        """Return a runner for a recording, which gets each command that has ended, including those of a batch."""
 
         def audit(run: CommandRun, allowed: bool, reason: str) -> None:
             self._record(run, allowed=allowed, reason=reason)
             if run.exit_code is not None:
                 on_run(run)
 
-        return CommandRunner(self._source, self._guard, audit, self._mode)
+        runner = CommandRunner(self._source, self._guard, audit, self._mode)
+        runner.reads_selectively = False
+        return runner
 
     def read_only(self) -> CommandRunner:
         """Return a runner with the same audit log that cannot write, whatever the mode of this one."""

@@ -115,6 +115,7 @@ _SELECTOR = (
 # The image has no nft. This requests two kinds of dumps on a socket of NETLINK_NETFILTER, and prints them in hex.
 # The first line is the reply to NFT_MSG_GETTABLE (1). Then, for IPv4, IPv6 and each table in the argument, a line has
 # the distinct expressions of NFT_MSG_GETRULE (7) that load a field or search a set: ovn/linux/netlink.py reads them.
+_LOADS = r'rb"(?s)\x01\0(?=(payload\0.{68}|meta\0.{55}|lookup\0))"'
 LIST_NFT_TABLES = (
     "python3",
     "-ISc",
@@ -124,8 +125,34 @@ LIST_NFT_TABLES = (
     "and iter(lambda: f.read(65536), None); "
     'print(b"".join(dump(1, 0, "x")).hex()); '
     "[print(ip, name, *{load.hex() for part in dump(7, ip, name) "
-    r'for load in re.findall(rb"(?s)\x01\0(?=(payload\0.{68}|meta\0.{55}|lookup\0))", part)}) '
+    f"for load in re.findall({_LOADS}, part)}}) "
     'for ip in (2, 10) for name in sys.argv[1].split(",")]',
+)
+# This lists a part of the table nat, where kube-proxy has a chain for each Service and endpoint. Its arguments are the
+# family (2 or 10) and a start. COMMON_CHAINS lists all other chains, by NFT_MSG_GETCHAIN (4), or the whole table if
+# that takes less time. The chain of a Service lists itself and those below it, up to 500. A name reaches iptables only
+# as the value of an option. Two lines follow: the expressions as above, and the prefixes of the omitted chains.
+SERVICE_CHAIN = "KUBE-(?:SVC|SVL|SEP|EXT|XLB|FW)-[A-Z0-9]{16}"
+COMMON_CHAINS = "common"
+LIST_NAT_CHAINS = (
+    "python3",
+    "-ISc",
+    "import _socket, re, struct, subprocess, sys; s = _socket.socket(16, 3, 12); s.setblocking(0); "
+    'f = open(s.fileno(), "rb", 0); ip = int(sys.argv[1]); start = sys.argv[2].encode(); '
+    f'service = re.compile(b"{SERVICE_CHAIN}"); '
+    'dump = lambda kind, c: s.send(struct.pack("IHH8xB3xHH4sHH256s", size := 288 if c else 28, '
+    '2560 + kind, 769, ip, 8, 1, b"nat", 260, 2, c)[:size]) and b"".join(iter(lambda: f.read(65536), None)); '
+    f'names = start == b"{COMMON_CHAINS}" and '
+    r're.findall(rb"(?s)\x01\0nat\0(?:\x0c\0\x02\0.{8})?..\x03\0([^\0]+)", dump(4, b"")) or []; '
+    "todo = [c for c in names if not service.fullmatch(c)]; "
+    'todo = service.findall(start) or len(todo) * 20 < len(names) and todo or [b""]; '
+    'out = [(text := subprocess.check_output(["ip" + "6" * (ip > 2) + "tables-nft", "-t", "nat", "-v", '
+    'b"--list-rules" + (c and b"=" + c)]), '
+    'service.fullmatch(c) and todo.extend({*re.findall(b"-[jg] (%s)" % service.pattern, text)} - {*todo}), '
+    "len(todo) > 500 and sys.exit(1))[0] for c in todo]; "
+    "sys.stdout.buffer.writelines(out); "
+    f"print(*{{load.hex() for c in todo for load in re.findall({_LOADS}, dump(7, c))}}); "
+    "print(*{c[:-16].decode() for c in {*names} - {*todo} if todo[0]})",
 )
 NFT_LISTING = ("nft", "-j", "list", "table", "ip6?|inet|arp|bridge|netdev", "[A-Za-z_][A-Za-z0-9_.-]*")
 NETNS_OPTION = r"--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*"  # of nsenter
@@ -148,15 +175,22 @@ class FixedCommand(Struct, frozen=True):
         )
 
 
+def literal(word: str) -> str:
+    """Return a pattern for exactly this word, shorter than that of re.escape: its length counts in a policy's cost."""
+    return re.sub(r"[][\\.*+?(){}|^$]", r"\\\g<0>", word)
+
+
 def _read_fixed(words: str | list[str], **flags: bool) -> FixedCommand:
     return FixedCommand(tuple(words.split() if isinstance(words, str) else words), **flags)
 
 
-_LIST_NFT_TABLES = FixedCommand((*map(re.escape, LIST_NFT_TABLES), "[a-z,]{3,30}"), in_pods=True)
-_DROPPING = FixedCommand((*map(re.escape, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}"))
+_LIST_NFT_TABLES = FixedCommand((*map(literal, LIST_NFT_TABLES), "[a-z,]{3,30}"), in_pods=True)
+_LIST_NAT_CHAINS = FixedCommand((*map(literal, LIST_NAT_CHAINS), "2|10", f"{COMMON_CHAINS}|{SERVICE_CHAIN}"))
+_DROPPING = FixedCommand((*map(literal, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}"))
 FIXED = (
     FixedCommand(NFT_LISTING, in_pods=True),
     _LIST_NFT_TABLES,
+    _LIST_NAT_CHAINS,
     *(_read_fixed(**row) for row in _ALLOWED["fixed"]),
     _DROPPING,
 )
@@ -165,6 +199,7 @@ SMALL_READS = (
     *(_read_fixed(words, in_pods=True) for words in _ALLOWED["small_reads_in_pods"]),
     _DROPPING,
     _LIST_NFT_TABLES,
+    _LIST_NAT_CHAINS,
 )
 PROBE = FixedCommand((*map(re.escape, probe.PROGRAM), *probe.ARGUMENTS), probe=True, in_pods=True)
 """It is not among FIXED, which the read-only profile admits."""

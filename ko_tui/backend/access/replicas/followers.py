@@ -6,7 +6,7 @@ own status gives its server ID, and shows that it responds.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from functools import partial
 from typing import Unpack
@@ -25,6 +25,7 @@ from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, parse_statu
 
 PROBE_AGE = 300.0  # seconds for which a follower's own status is cached
 _AVOID_SECONDS = 60.0
+_DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 
 
 def find_reader(cluster: ClusterAccess, database: DatabaseName, max_age: float = LEADER_AGE) -> PodRef:
@@ -110,16 +111,25 @@ def _own_status(cluster: ClusterAccess, database: DatabaseName, pod: PodRef) -> 
     if cached := cluster.cache.recent(key, PROBE_AGE):
         known: RaftStatus = cached.value
         return known
-    try:  # parallel reads share one probe
-        run = cluster.cache.share(key, partial(cluster.runner.run, pod, role_command(database), timeout=8))
-        status = parse_status(run.stdout)
-    except KoError:
-        status = RaftStatus("silent")
-    if status.status != "cluster member":
+    databases = _DATABASES if cluster.runner.runs_batches else (database,)
+    statuses = cluster.cache.share(("member", databases, pod), partial(_probe, cluster, databases, pod))
+    if database not in statuses:
         cluster.cache.put(("avoided", database, pod), True)
-        return None
-    cluster.cache.put(key, status)
-    return status
+    return statuses.get(database)
+
+
+def _probe(
+    cluster: ClusterAccess, databases: Sequence[DatabaseName], pod: PodRef
+) -> dict[DatabaseName, RaftStatus]:
+    """Return and cache the status of those servers in a pod that are working members. They share an exec."""
+    runner = cluster.runner
+    runs = runner.gather([partial(runner.run, pod, role_command(name), timeout=8) for name in databases])
+    statuses = {}
+    for name, run in zip(databases, runs, strict=True):
+        if not isinstance(run, KoError) and (status := parse_status(run.stdout)).status == "cluster member":
+            statuses[name] = status
+            cluster.cache.put(("member", name, pod), status)
+    return statuses
 
 
 def _may_be_current(address: str, leader: RaftStatus) -> bool:

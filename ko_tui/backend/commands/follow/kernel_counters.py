@@ -7,12 +7,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping
+from functools import cache
 from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, read_iptables
+from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, list_iptables, read_iptables
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
@@ -105,10 +107,14 @@ def read_queue_counters(stack: Stack) -> KernelCounts:
 
 def read_iptables_counters(stack: Stack) -> KernelCounts:
     """Return the packets of each rule and policy that drops or redirects."""
-    tables = () if stack.netns else FILTERING_TABLES
-    return _parse_rules(
-        read_iptables(lambda *argv: require_success(stack.run_now(*argv)), stack.family, tables)
-    )
+
+    def run(*argv: str) -> CommandRun:
+        return require_success(stack.run_now(*argv))
+
+    if not stack.is_selective:
+        return _parse_rules(read_iptables(run, stack.family, () if stack.netns else FILTERING_TABLES))
+    run_once = cache(run)  # one command has all tables of the legacy variant
+    return _parse_rules("".join(list_iptables(run_once, stack.family, table) for table in FILTERING_TABLES))
 
 
 def read_nft_counters(stack: Stack) -> KernelCounts:

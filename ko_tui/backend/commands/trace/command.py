@@ -14,7 +14,7 @@ from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.trace.name_lookup import with_name_lookup
+from ko_tui.backend.commands.trace.name_lookup import lookup_plans, with_name_lookup
 from ko_tui.backend.commands.trace.options import TraceOptions
 from ko_tui.backend.commands.trace.reporting import trace_report
 from ko_tui.backend.commands.trace.reports import (
@@ -68,9 +68,9 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         return _plan_report(cluster, plan)
     note_ping(cluster, plan.request, plan.destination, frontend)
     if query.is_round_trip and cluster.live and not query.ovn_only:
-        from ko_tui.backend.paths.connection.verdict import prefetch_connection  # loads while OVN is read
+        from ko_tui.backend.paths.connection.verdict import prefetch_connections  # loads while OVN is read
 
-        prefetch_connection(cluster, plan)
+        prefetch_connections(cluster, [plan, *lookup_plans(cluster, plan)])
     try:
         result = trace_whole_path(cluster, plan, cancel=cancel)
     except NoSenderPortError as error:

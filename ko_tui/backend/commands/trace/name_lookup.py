@@ -15,8 +15,8 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, NextStep
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
-from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.plan import make_plan, preview_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.backend.paths.trace.whole import trace_whole_path
@@ -79,6 +79,13 @@ def _trace_lookup(
     """Return the trace to the first name server of a pod; None if it has those of its node. Raises KoError."""
     request = lookup_request(client)
     return complete(trace_whole_path(cluster, make_plan(cluster, request))) if request else None
+
+
+def lookup_plans(cluster: Cluster, plan: TracePlan) -> list[TracePlan]:
+    """Return the plan of the DNS query before a connection, if it has one and it can be made without a probe."""
+    request = lookup_request(plan.client) if plan.request.hostname else None
+    lookup = read_or(None, preview_plan, cluster, request) if request else None
+    return [lookup] if lookup else []
 
 
 def lookup_request(client: Endpoint) -> TraceRequest | None:

@@ -10,6 +10,7 @@ from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint, node_en
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod, VirtualMachine, VirtualMachineStatus
 from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.backend.access.source import VMIS, ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds
@@ -80,10 +81,13 @@ def networks_needed(model: Model) -> Mapping[str, set[str]]:
 @fact("OVN_Northbound")
 def disabled_ports(model: Model, table: str) -> frozenset[str]:
     """Return the names of the rows of SWITCH_PORTS or ROUTER_PORTS that have ``enabled=false`` (ovn-nb(5))."""
-    rows = model.cluster.rows(
-        "nb", table, ("name",), where=("enabled=false",), max_age=model.max_age(ROWS_AGE)
-    )
+    [rows] = model.cluster.select([disabled_query(table)], max_age=model.max_age(ROWS_AGE))
     return frozenset(row["name"] for row in rows.value)
+
+
+def disabled_query(table: str) -> RowQuery:
+    """Return the query of :func:`disabled_ports`."""
+    return RowQuery("nb", table, ("name",), where=("enabled=false",))
 
 
 @fact("Pod")

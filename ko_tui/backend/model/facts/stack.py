@@ -2,16 +2,28 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from ipaddress import ip_address
-from typing import TypeVar
+from typing import Self, TypeVar
 
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.runner import CommandRun
-from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
-from ko_tui.backend.model.facts.iptables import FILTERING_TABLES, IPTABLES_TABLES, NO_NFTABLES, read_iptables
+from ko_tui.backend.access.guard.tables import COMMON_CHAINS, LIST_NFT_TABLES, SERVICE_CHAIN
+from ko_tui.backend.model.facts.iptables import (
+    FILTERING_TABLES,
+    IPTABLES_TABLES,
+    NO_NFTABLES,
+    family_name,
+    legacy_rules,
+    list_iptables,
+    list_nat_chains,
+    may_have_legacy,
+    parse_nat_chains,
+    read_iptables,
+)
 from ko_tui.backend.model.facts.nftables import KUBE_PROXY, nft_listing
 from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.facts.pods import netns_output
@@ -27,7 +39,7 @@ from ko_tui.ovn.linux.netlink import ListedTable, parse_nft_tables
 from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route, best_route, find_route, parse_routes
-from ko_tui.ovn.linux.rules import BaseChain
+from ko_tui.ovn.linux.rules import BaseChain, Rule
 from ko_tui.util.last_parsed import LastParsed
 
 T = TypeVar("T")
@@ -39,6 +51,7 @@ _WITHOUT_NAT = (*FILTERING_TABLES, "security")
 _NO_XFRM = "Cannot open netlink socket"
 _VRF_RULE = "lookup [l3mdev-table]"
 _PARSE_ROUTES = {family: partial(parse_routes, family=family) for family in (4, 6)}
+_PARSE_NAT = {family: partial(parse_nat_chains, family=family) for family in (4, 6)}
 _OUTPUTS = LastParsed(max_sources=128)
 
 
@@ -49,6 +62,11 @@ class Stack(Struct, frozen=True):
     node: str
     netns: str
     family: int
+
+    @property
+    def is_selective(self) -> bool:
+        """Whether only the needed rules of iptables are read. A pod has few, so one command reads them all."""
+        return not self.netns and self.model.cluster.runner.reads_selectively
 
     def links(self) -> Sequence[Link]:
         """Return the devices with their addresses."""
@@ -136,7 +154,15 @@ class Stack(Struct, frozen=True):
             raise
 
     def tables(self, name: str) -> Sequence[Table]:
-        """Return the table of each variant of iptables that has one with this name."""
+        """Return the table of each variant of iptables with this name. On a node, nat may omit Services' chains."""
+        if name == "nat" or not self.is_selective:
+            return self._common_chains() or self.whole_tables(name)
+        if name == "security" and not self._may_have_table(name):  # it is rare, so its own exec costs less
+            return ()
+        return self._parse(parse_tables, list_iptables(self.run, self.family, name), ("iptables", name))
+
+    def whole_tables(self, name: str) -> Sequence[Table]:
+        """Return :meth:`tables` with all chains."""
         names = () if self.netns else (name,)
         text = read_iptables(self.run, self.family, names)
         tables = self._parse(parse_tables, text, ("iptables-save", *names))
@@ -150,8 +176,7 @@ class Stack(Struct, frozen=True):
         """Yield the chains for IP packets. Without ``has_nat``, the large tables of kube-proxy are not read."""
         names = IPTABLES_TABLES if has_nat else _WITHOUT_NAT
         for name in names:
-            for table in self._tables_as_loaded(name):
-                yield from table.base_chains()
+            yield from self._chains_of_table(name)
         yield from self.chains_of_family("inet")
         for family, name, _ in self._listed_tables():
             if family == self._nft_family and name not in IPTABLES_TABLES and (has_nat or name != KUBE_PROXY):
@@ -195,25 +220,22 @@ class Stack(Struct, frozen=True):
 
     def reads(self, protocol: str = "") -> Iterator[SlowRead]:
         """Yield the reads for a packet of a ``protocol``; without one, for a tunnel, which meets no NAT or socket."""
-        reads: list[Callable[[], object]] = [
-            self.links,
-            self.routes,
-            self.routing_rules,
-            self._neighbours,
-            self.device_settings,
-            self._listed_tables,
-            self.qdiscs,
-            self.xfrm_policies,
-            self.default_ttl if self.netns else self.ipsets,
-            *(partial(self.tables, name) for name in _WITHOUT_NAT),
-        ]
+        return (
+            SlowRead(partial(read, self), self.node)
+            for read in self.readers(protocol, in_pod=bool(self.netns))
+        )
+
+    @classmethod
+    def readers(cls, protocol: str, *, in_pod: bool) -> Iterator[Callable[[Self], object]]:
+        """Yield :meth:`reads` for a stack that is not known yet."""
+        yield from (cls.links, cls.routes, cls.routing_rules, cls._neighbours, cls.device_settings)
+        yield from (cls._listed_tables, cls.qdiscs, cls.xfrm_policies)
+        yield cls.default_ttl if in_pod else cls.ipsets
+        yield from (partial(cls.tables, name=name) for name in _WITHOUT_NAT)
         if protocol:
-            reads += (
-                partial(self.tables, "nat"),
-                partial(self._listed_tables, "nat"),
-                self.ignores_pings if protocol == "icmp" else self.listeners,
-            )
-        return (SlowRead(read, self.node) for read in reads)
+            yield partial(cls.tables, name="nat")
+            yield lambda stack: stack._common_chains() or stack._listed_tables("nat")
+            yield cls.ignores_pings if protocol == "icmp" else cls.listeners
 
     def run(self, *argv: str) -> CommandRun:
         """Return the output of a command in the namespace."""
@@ -230,11 +252,50 @@ class Stack(Struct, frozen=True):
 
     @property
     def _nft_family(self) -> str:
-        return "ip6" if self.family == 6 else "ip"
+        return family_name(self.family)
+
+    def _may_have_table(self, name: str) -> bool:
+        """Return False if nftables has no such table, and the legacy variant has none at all."""
+        is_listed = any(table[:2] == (self._nft_family, name) for table in self._listed_tables())
+        return is_listed or may_have_legacy(self.run, self.family)
+
+    def _chains_of_table(self, name: str) -> Iterator[BaseChain]:
+        common = self._common_chains() if name == "nat" else ()
+        for table in common or self._tables_as_loaded(name):
+            if isinstance(table, Table) and table.omitted:
+                rules = partial(self._nat_rules, [table])
+                yield from (chain._replace(chains=rules) for chain in table.base_chains())
+            else:
+                yield from table.base_chains()
+
+    def _common_chains(self) -> Sequence[Table]:
+        """Return the tables nat without the chains of Services; none if they cannot be read that way."""
+        listed = list_nat_chains(self.run, self.family, COMMON_CHAINS) if self.is_selective else None
+        table = self._parse(_PARSE_NAT[self.family], listed.stdout, ("iptables", "nat")) if listed else None
+        if listed is None or table is None:
+            return ()
+        legacy = legacy_rules(self.run, self.family, "nat", listed)
+        return [table, *self._parse(parse_tables, legacy, ("iptables-legacy", "nat"))]
+
+    def _nat_rules(self, parts: list[Table], chain: str, destination: str) -> Sequence[Rule] | None:
+        """Return the rules of a chain of nat. That of a Service is first read, and added to the known ``parts``."""
+        for part in parts:
+            if chain in part.policies:
+                return part.rules(chain, destination)
+        if not re.fullmatch(SERVICE_CHAIN, chain):  # an unknown target
+            return None
+        listed = list_nat_chains(self.run, self.family, chain)
+        if listed and (below := parse_nat_chains(listed.stdout, self.family)):
+            parts.append(below)
+            return below.rules(chain, destination)
+        whole = self._tables_as_loaded("nat")[0]
+        if isinstance(whole, Table):
+            parts.append(whole)
+        return next((base.chains(chain, destination) for base in whole.base_chains()), None)
 
     def _tables_as_loaded(self, name: str) -> Sequence[Table | NftTable]:
         """Return the tables of iptables with a name. One that iptables-save cannot print is listed by nft."""
-        tables = self.tables(name)
+        tables = self.whole_tables(name) if name == "nat" else self.tables(name)
         needs_nft = ListedTable(self._nft_family, name, needs_nft=True) in self._listed_tables(name)
         if not needs_nft and all(table.is_readable for table in tables):
             return tables

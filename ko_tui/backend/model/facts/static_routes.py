@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
+from ko_tui.backend.model.facts.ports import SWITCH_PORTS, disabled_query
 from ko_tui.catalog import text_for
 from ko_tui.ovn.address_columns import is_route_hop
 from ko_tui.ovn.addresses import canonical_text, in_networks, is_plain_address, parse_network, parse_networks
@@ -111,9 +112,16 @@ class _Router(NamedTuple):
         return self.has_ports and hop not in ("", "discard") and not in_networks(hop, self.networks)
 
 
+def _read_tables(cluster: Cluster) -> list[list[Row]]:
+    """Return the rows of each query. A trace needs the disabled ports next, so they share the exec."""
+    others = [disabled_query(SWITCH_PORTS)] if cluster.runner.reads_selectively else []
+    answers = cluster.select([*_QUERIES, *others], max_age=MAX_AGE)
+    return [answer.value for answer in answers[: len(_QUERIES)]]
+
+
 def router_rows(cluster: Cluster) -> Sequence[Row]:
     """Return the routers with their ``name``, ``static_routes`` and ``policies``."""
-    return cluster.select(_QUERIES, max_age=MAX_AGE)[0].value
+    return _read_tables(cluster)[0]
 
 
 def unused_routes(cluster: Cluster) -> Sequence[UnusedRoute]:
@@ -122,7 +130,7 @@ def unused_routes(cluster: Cluster) -> Sequence[UnusedRoute]:
 
 
 def _find_unused(cluster: Cluster) -> Iterator[UnusedRoute]:
-    routers, peers, *tables = (answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE))
+    routers, peers, *tables = _read_tables(cluster)
     routes, policies, ports, sessions = ({row["_uuid"]: row for row in rows} for rows in tables)
     attached_ports = {(row["options"] or {}).get("router-port") for row in peers}
     sessions_up = {uuid for uuid, row in sessions.items() if row["status"] == "up"}
@@ -134,7 +142,7 @@ def _find_unused(cluster: Cluster) -> Iterator[UnusedRoute]:
 
 def looping_routes(cluster: Cluster) -> Iterator[LoopingPolicy | LoopingRoute]:
     """Yield the policies and routes to an address of their own router, but no subnet's source route to its gateway."""
-    routers, _, *tables, _ = (answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE))
+    routers, _, *tables, _ = _read_tables(cluster)
     routes, policies, ports = ({row["_uuid"]: row for row in rows} for rows in tables)
     for router in routers:
         name = str(router["name"])
@@ -155,7 +163,7 @@ def looping_routes(cluster: Cluster) -> Iterator[LoopingPolicy | LoopingRoute]:
 
 def overlapping_routes(cluster: Cluster) -> Iterator[OverlappingRoute]:
     """Yield the learned routes of the main route table that rank at least as high as a network of their router."""
-    routers, *_, port_rows, _ = (answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE))
+    routers, *_, port_rows, _ = _read_tables(cluster)
     ports = {row["_uuid"]: row for row in port_rows}
     learned = {  # with all columns, since older schemas lack route_table
         row["_uuid"]: row

@@ -187,19 +187,21 @@ def _forwarding_problems(families: Sequence[int], stack: Stack, kernel: NodeKern
     corrections = []
     for family in families:
         of_family = Stack(stack.model, stack.node, "", family)
-        if not read_if_available(True, of_family.forwards, "ovn0") and _own_nat_tables(of_family):
+        if not read_if_available(True, of_family.forwards, "ovn0") and _own_tables(of_family.tables("nat")):
             settings.append(f"{of_family.forwarding_setting('ovn0')}=0")
             corrections += [f"{of_family.forwarding_setting(device)}=1" for device in ("all", "ovn0")]
     if settings:
         yield NoForwarding(kernel, " ".join(settings), " ".join(dict.fromkeys(corrections)))
 
 
-def _own_nat_tables(stack: Stack) -> list[Table]:
-    return [table for table in stack.tables("nat") if _MASQUERADE_CHAIN in table.policies]
+def _own_tables(tables: Iterable[Table]) -> list[Table]:
+    return [table for table in tables if _MASQUERADE_CHAIN in table.policies]
 
 
 def _nat_problems(stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:
-    tables = _own_nat_tables(stack)
+    tables = _own_tables(stack.tables("nat"))
+    if any(table.omitted and _broken_chains(table) for table in tables):  # only all chains prove it
+        tables = _own_tables(stack.whole_tables("nat"))
     if not tables:
         return
     for chain in sorted(set.intersection(*map(_broken_chains, tables))):
@@ -208,7 +210,7 @@ def _nat_problems(stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:
 
 def _broken_chains(table: Table) -> set[str]:
     """Return the chains that have lost their rules. Those of kube-proxy then leave the chains of Services unused."""
-    unused = table.unused_chains()
+    unused = table.unused_chains().union(table.omitted)
     broken = {
         chain
         for chain, prefix in _PROXY_CHAINS.items()

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -147,18 +146,20 @@ def stack_of(model: Model, nic: Endpoint, family: int) -> Stack | None:
     return Stack(model, nic.node, netns, family) if uses_host_kernel(model, nic) else None
 
 
-def prefetch_stacks(model: Model, nics: Iterable[Endpoint], family: int, protocol: str) -> None:
-    """Read the stacks of some NICs and of their nodes, with shared execs."""
-    nics = [nic for nic in nics if nic.lsp]
-    model.read_ahead(
-        read
-        for nic in nics
-        for read in (*node_reads(model, nic.node), SlowRead(partial(uses_host_kernel, model, nic)))
-        if nic.namespace
-    )
-    reads: list[SlowRead] = []
+def stack_reads(model: Model, nics: Iterable[Endpoint], family: int, protocol: str) -> Iterator[SlowRead]:
+    """Yield the reads of the stacks of some NICs and of their nodes. They share the exec after that of the switch."""
+
+    def read(nic: Endpoint, reader: Callable[[Stack], object], *, of_node: bool) -> None:
+        if stack := stack_of(model, nic, family):
+            reader(replace(stack, netns="") if of_node else stack)
+
     for nic in nics:
-        with suppress(UnreadError):
-            if stack := stack_of(model, nic, family):
-                reads += (*stack.reads(protocol), *replace(stack, netns="").reads())
-    model.read_ahead(reads)
+        if not (nic.lsp and nic.node):
+            continue
+        if nic.namespace:
+            yield from node_reads(model, nic.node)
+            yield SlowRead(partial(uses_host_kernel, model, nic))
+        for reader in Stack.readers(protocol, in_pod=nic.kind != "node"):
+            yield SlowRead(partial(read, nic, reader, of_node=False), nic.node)
+        for reader in Stack.readers("", in_pod=False):
+            yield SlowRead(partial(read, nic, reader, of_node=True), nic.node)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.current import current_model, using_model
@@ -19,9 +20,12 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
+from ko_tui.backend.model.slow_reads import SlowRead, start_reading
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.pinger import Isolated, PingerProblem, PodUnreached
-from ko_tui.backend.paths.connection.hosts import prefetch_stacks
+from ko_tui.backend.network.ports.subject import Nic, needs_port
+from ko_tui.backend.network.services.endpoints import backend_pods
+from ko_tui.backend.paths.connection.hosts import stack_reads
 from ko_tui.backend.paths.connection.switches import check_switches, unconfirmed_by_openflow
 from ko_tui.backend.paths.connection.tunnels import tunnel_port
 from ko_tui.backend.paths.connection.walk import Walk
@@ -61,13 +65,29 @@ def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
     return plan.request.is_ordinary
 
 
-def prefetch_connection(cluster: Cluster, plan: TracePlan) -> None:
-    """Begin to read the stacks of both ends. Those of a Service's endpoints are read together, once they are known."""
-    if can_read_path(cluster, plan) and plan.service.kind != "service":
-        ends = (plan.source, plan.destination)
-        cluster.pool.submit(
-            prefetch_stacks, current_model(cluster), ends, plan.packet.family, plan.packet.protocol
-        )
+def prefetch_connections(cluster: Cluster, plans: Sequence[TracePlan]) -> None:
+    """Begin to read all that the checks and the walks need from inside the ends of some connections."""
+    model = current_model(cluster)
+    readable = (plan for plan in plans if can_read_path(cluster, plan))
+    start_reading(cluster, (read for plan in readable for read in _reads_of_ends(model, plan)))
+
+
+def _reads_of_ends(model: Model, plan: TracePlan) -> Iterator[SlowRead]:
+    ends = (plan.source, *read_or((), _expected_receivers, model, plan))
+    for end in ends:
+        yield from stack_reads(model, [end], plan.packet.family, plan.packet.protocol)
+        if needs_port(end):
+            yield from Nic.of(end).slow_reads(model)
+
+
+def _expected_receivers(model: Model, plan: TracePlan) -> Sequence[Endpoint]:
+    """Return the destination, or the endpoints of a Service if all of them will be followed. Raises KoError."""
+    if plan.service.kind != "service":
+        return [plan.destination]
+    addresses = {pod: address for address, pod in backend_pods(model.cluster, plan.service).items()}
+    if plan.request.backend or len(addresses) > MAX_ENDPOINTS:
+        return ()
+    return [known_receiver(model, plan.service, address) for address in addresses.values()]
 
 
 @trace_check
@@ -163,8 +183,9 @@ def _walk_endpoints(predicted: TraceResult) -> list[Walk]:
     if not is_single:
         addresses = list(dict.fromkeys((shown, *map(host_of, predicted.service_endpoints))))[:MAX_ENDPOINTS]
         receivers = (known_receiver(predicted.model, plan.service, address) for address in addresses)
-        prefetch_stacks(
-            predicted.model, (plan.client, plan.source, *receivers), plan.packet.family, plan.packet.protocol
+        ends = (plan.client, plan.source, *receivers)
+        predicted.model.read_ahead(
+            stack_reads(predicted.model, ends, plan.packet.family, plan.packet.protocol)
         )
     first = Walk(predicted, plan.lb_dst or shown).run()
     if plan.request.backend or _failure_stands(predicted, first):

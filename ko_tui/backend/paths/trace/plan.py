@@ -84,7 +84,7 @@ def prepare_trace(cluster: Cluster, request: TraceRequest, cancel: Cancel | None
         cluster.pool.submit(unused_routes, cluster)
         cluster.pool.submit(cluster.app_pods, *OVS_LABELS)
     source, destination = _find_endpoints(cluster, request)
-    prefetch_path(cluster, source, destination)
+    prefetch_path(cluster, source, destination, enters_pods=False)  # the plan decides what to read in them
     return plan_between(cluster, request, source, destination)
 
 
@@ -109,13 +109,16 @@ def _find_endpoints(cluster: Cluster, request: TraceRequest) -> tuple[Endpoint, 
         return find_source(cluster, request.source, request.namespace), destination.result()
 
 
-def prefetch_path(cluster: Cluster, source: Endpoint, destination: Endpoint) -> None:
+def prefetch_path(
+    cluster: Cluster, source: Endpoint, destination: Endpoint, *, enters_pods: bool = True
+) -> None:
     """Begin to read the nodes and policies of both endpoints; for a Service, also its endpoints and their pods."""
     if not cluster.live:
         return
     model = current_model(cluster)
     nics = map(Nic.of, filter(needs_port, (source, destination)))
-    cluster.pool.submit(prefetch, model, with_dependencies(model, nics))
+    subjects = [each for each in with_dependencies(model, nics) if enters_pods or not isinstance(each, Nic)]
+    cluster.pool.submit(prefetch, model, subjects)
     for end, peer in ((source, destination), (destination, source)):
         if end.lsp and end.kind in WORKLOAD_KINDS:
             cluster.pool.submit(_read_policies, cluster, end, peer)

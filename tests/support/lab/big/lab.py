@@ -62,7 +62,7 @@ class BigOvn(Lab):
         for index in (1, 2):
             self.start_northd(index)
         nodes.start_nodes(self, self.shape)
-        load_proxy_rules(self, self.shape, self.shape)
+        load_proxy_rules(self, self.shape.nodes, self.shape)
 
     def _register_nodes(self) -> None:
         """Add the chassis, and pause each ovn-controller once it has its tunnels to them."""

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from tests.support.lab.big import nodes
 from tests.support.lab.big.shape import POD_PORT, SERVICE_PORT, App, Shape, digest
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import run
-from tests.support.lab.topology import NODES
+from tests.support.lab.topology import NODES, Node
 
 MAX_NODES = 10  # that get the rules; all 400 nodes of 20,000 pods would have 27 million
 _COMMON_RULES = (
@@ -20,13 +20,13 @@ _COMMON_RULES = (
 )
 
 
-def load_proxy_rules(lab: Lab, shape: Shape, services: Shape) -> None:
+def load_proxy_rules(lab: Lab, more_nodes: Iterable[Node], services: Shape) -> None:
     """Replace the table nat of the first nodes of a cluster by the rules for the Services of ``services``."""
     apps = (app for namespace in services.namespaces for app in namespace.apps)
     rules = [rule for app in apps for rule in _service_rules(app)]
     table = "\n".join(["*nat", *_COMMON_RULES, *rules, "COMMIT", ""])
     prefixes = [lab.node_place(node.name).prefix() for node in NODES]
-    prefixes += [nodes.exec_prefix(lab, node.name) for node in shape.nodes]
+    prefixes += [nodes.exec_prefix(lab, node.name) for node in more_nodes]
     for prefix in prefixes[:MAX_NODES]:
         run(*prefix, "iptables-nft-restore", stdin=table)
 
