@@ -20,7 +20,7 @@ from urllib.parse import parse_qs
 from bench._builds import ROOT, export_baseline
 from bench._figures import at_most
 from bench._meter import Program
-from tests.support.lab.big.proxy_rules import load_proxy_rules
+from tests.support.lab.big.proxy_rules import load_proxy_rules, service_rules
 from tests.support.lab.big.shape import REPLICAS, Shape
 from tests.support.lab.cluster import why_unavailable
 from tests.support.lab.objects.parts import SUFFIXES
@@ -33,7 +33,7 @@ ROUNDS = 3
 TRACES = {
     "pods": ("default/client", "10.16.0.13", "tcp", "8080"),
     "service": ("default/client", "web.default:80"),
-    "from_node": (f"node/{WORKER}", "default/web-1", "tcp", "8080"),  # it passes the table nat
+    "from_node": (f"node/{WORKER}", "svc/default/web", "tcp", "80"),  # through kube-proxy's chains
 }
 
 
@@ -59,7 +59,7 @@ def measure(lab: RunningLab, program: Program, words: Sequence[str]) -> Cost:
             f"# execs: {program.name} ended with status {result.returncode}: {(result.stdout or result.stderr)[:200]!r}"
         )
         assert program.name != "ko-tui"
-    execs = [request for request in lab.audit if request.time >= began and request.path.endswith("/exec")]
+    execs = [request for request in lab.audit if request.started >= began and request.path.endswith("/exec")]
     index = [node.name for node in NODES].index(WORKER)
     pods = tuple(f"{app}-{suffixes[index]}/exec" for app, suffixes in SUFFIXES.items())
     commands = [parse_qs(request.query)["command"] for request in execs if request.path.endswith(pods)]
@@ -102,6 +102,17 @@ def report(trace: str, services: int, costs: Mapping[str, Cost], *, has_kubelet:
         at_most(f"{name}.node_cpu_vs_baseline", own.node_cpu / costs["baseline"].node_cpu, 0.2)
 
 
+def load_services(lab: RunningLab, count: int) -> None:
+    """Give each node the rules of some Services and of the traced one, and a route for its address."""
+    load_proxy_rules(lab.cluster, (), Shape(count * REPLICAS))
+    rules = service_rules("default/web", "10.96.0.100", ("10.16.0.10", "10.16.0.12", "10.16.0.13"))
+    table = "\n".join(("*nat", *rules, "COMMIT", ""))
+    for node in NODES:
+        prefix = lab.cluster.node_place(node.name).prefix()
+        run(*prefix, "iptables-nft-restore", "--noflush", stdin=table)
+        run(*prefix, "ip", "route", "replace", "10.96.0.100", "via", "100.64.0.1")
+
+
 def compare(lab: RunningLab, *, has_kubelet: bool) -> None:
     builds = [Program.ko_tui("ko-tui", ROOT)]
     if baseline := export_baseline(lab.directory / "baseline-files"):
@@ -109,7 +120,7 @@ def compare(lab: RunningLab, *, has_kubelet: bool) -> None:
     script = os.environ.get("KUBECTL_KO")
     scripts = [Program("kubectl-ko", ("bash", str(Path(script).resolve())))] if script else []
     for services in (10, 5000):
-        load_proxy_rules(lab.cluster, (), Shape(services * REPLICAS))
+        load_services(lab, services)
         for trace, words in TRACES.items():
             costs = best_costs(lab, builds + scripts if trace == "pods" else builds, words)
             report(trace, services, costs, has_kubelet=has_kubelet)

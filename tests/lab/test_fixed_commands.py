@@ -8,7 +8,14 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.guard.check import guard_for
-from ko_tui.backend.access.guard.tables import COMPLETE, DROPPING, FIXED, LIST_NFT_TABLES, find_fixed
+from ko_tui.backend.access.guard.tables import (
+    COMPLETE,
+    DROPPING,
+    FIXED,
+    LIST_NAT_CHAINS,
+    LIST_NFT_TABLES,
+    find_fixed,
+)
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ProgramStartError
 from ko_tui.backend.commands.ko.log.archive import LINUX
@@ -73,6 +80,8 @@ NODE = (
     "ipvsadm -Sn",
     "ss -Hlntu",
     shlex.join((*LIST_NFT_TABLES, "filter,nat")),
+    shlex.join((*LIST_NAT_CHAINS, "2", "common")),
+    "iptables-nft -v -S -t filter",
     "tc -s filter show dev ovn0",
     "cat /proc/sys/net/ipv4/conf/all/src_valid_mark",
     "ipsec statusall",

@@ -6,8 +6,12 @@ import re
 
 import pytest
 
-from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.guard.tables import LIST_NAT_CHAINS, LIST_NFT_TABLES
 from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.kernel import NodeKernel, _nat_problems
 from ko_tui.ovn.linux.netlink import parse_nft_tables
 from ko_tui.ovn.linux.nft_statements import STATEMENTS
 from ko_tui.ovn.linux.routing import ROUTE_ATTRIBUTES, RULE_ACTIONS, SELECTORS
@@ -156,11 +160,22 @@ USUAL_NODES = {
 LOADERS = """load() { xz -dc $1.nft.xz | nft -f -; }
 restore() { for tool in iptables ip6tables; do xz -dc $1.iptables.xz |
     sed -n "s/-m nfacct --nfacct-name *[a-z_]*//; /by $tool-save/,/^COMMIT/p" | $tool-restore; done; }"""
+OTHER_SERVICES = """for tool in iptables ip6tables; do
+    { echo '*nat'; seq -f '-N KUBE-SEP-%016g' 600; echo COMMIT; } | $tool-restore -n; done"""
+SERVICE, ENDPOINT = f"KUBE-SVC-{'A' * 16}", f"KUBE-SEP-{'A' * 16}"
+ONE_SERVICE = f"""{OTHER_SERVICES}; nat() {{ iptables -t nat "$@"; }}
+nat -N KUBE-SERVICES; nat -N {SERVICE}; nat -N {ENDPOINT}; nat -A PREROUTING -j KUBE-SERVICES
+nat -A KUBE-SERVICES -d 10.96.1.10 -m comment --comment 'a -c 1 2' -j {SERVICE}; nat -A {SERVICE} -j {ENDPOINT}
+nat -A {ENDPOINT} -p tcp -j DNAT --to {POD}:8080
+"""
+TO_SERVICE = Flow("client", "10.96.1.10", 80)
 
 
 def assert_agrees(network: Network, flow: Flow) -> str:
     record = network.predict(flow)
     predicted = outcome(record)
+    by_chains = network.predict(flow, netns="")
+    assert (outcome(by_chains), by_chains.finding) == (predicted, record.finding)
     connects = network.connects(flow, 5 if predicted == "works" else 0.05)
     assert predicted == ("works" if connects else "fails"), (flow, record.steps, record.finding)
     return predicted
@@ -194,6 +209,7 @@ def test_usual_node_is_read_to_the_end(name: str) -> None:
     families = ((NODE, POD, "172.18.0.1", "10.96.1.10"), (NODE6, POD6, "fc00:18::1", "fd00:10:96::110"))
     with linux_network() as network:
         network.change("\n".join((f"cd {FIXTURES}/real/node", LOADERS, KUBE_OVN, USUAL_NODES[name])))
+        network.change(OTHER_SERVICES)
         for node, pod, outside, service in families:
             for flow in (Flow("node", pod), Flow("node", service, 80), Flow("client", node, protocol="icmp")):
                 assert assert_agrees(network, flow) == "works", flow
@@ -209,6 +225,87 @@ def test_usual_node_is_read_to_the_end(name: str) -> None:
                     assert_agrees(network, Flow(sender, *target))
             for flow in (Flow("server", outside), Flow("client", pod), Flow("client", node, protocol="udp")):
                 assert_agrees(network, flow)
+
+
+def test_a_node_lists_only_the_chains_of_the_packet() -> None:
+    with linux_network() as network:
+        network.change(ONE_SERVICE)
+        assert outcome(network.predict(TO_SERVICE, netns="")) == "works"
+    assert [run.argv[-1] for run in network.runs if LIST_NAT_CHAINS[-1] in run.argv] == ["common", SERVICE]
+    assert not [run for run in network.runs if run.tool.endswith("-save") or "KUBE-SEP-0" in run.stdout]
+
+
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [
+        (f"nat -F {ENDPOINT}", "fails"),
+        (f"nat -N 'a;b'; nat -A 'a;b' -j ACCEPT; nat -I {ENDPOINT} -g 'a;b'", "fails"),
+        (f"iptables-legacy -t security -A FORWARD -d {POD} -j DROP", "fails"),
+        (f"iptables -t security -A FORWARD -d {POD} -j DROP", "fails"),
+        (f"nat -F PREROUTING; iptables-legacy -t nat -A PREROUTING -p tcp -j DNAT --to {POD}:8080", "works"),
+        (
+            f"nat -F {ENDPOINT}; nft add rule ip nat {ENDPOINT} ip saddr 9.0.0.1-9.0.0.5 tcp dport 80 dnat {POD}:8080",
+            "fails",
+        ),
+        ("nft 'add chain ip nat other { type filter hook forward priority 5; policy drop; }'", "fails"),
+        ("nft 'add chain ip nat POSTROUTING { type filter hook forward priority 5; policy drop; }'", "fails"),
+        (
+            f"{{ echo '*nat'; seq -f '-I {SERVICE} -j KUBE-SEP-%016g' 600; echo COMMIT; }} | iptables-restore -n",
+            "works",
+        ),
+    ],
+    ids=["empty", "name", "legacy", "security", "legacy nat", "native", "base chain", "other hook", "large"],
+)
+def test_single_chains_give_the_result_of_whole_tables(change: str, expected: str) -> None:
+    with linux_network() as network:
+        network.change(ONE_SERVICE + change)
+        whole, by_chains = network.predict(TO_SERVICE), network.predict(TO_SERVICE, netns="")
+        assert (outcome(by_chains), by_chains.finding) == (outcome(whole), whole.finding)
+        assert outcome(by_chains) in (expected, "unread" if "nft " in change else expected)
+
+
+@pytest.mark.parametrize("flushed", ["", "KUBE-SERVICES", "OVN-POSTROUTING"])
+def test_the_check_of_a_node_reads_all_chains_only_to_prove_a_fault(flushed: str) -> None:
+    with linux_network() as network:
+        network.change(f"{ONE_SERVICE}nat -N OVN-POSTROUTING; nat -A POSTROUTING -j OVN-POSTROUTING")
+        network.change(
+            "iptables -t nat -A OVN-POSTROUTING -j RETURN" + (flushed and f"; iptables -t nat -F {flushed}")
+        )
+        problems = list(_nat_problems(Stack(Model(None), "node", "", 4), NodeKernel("node", "node")))
+    assert [problem.chain for problem in problems] == flushed.split()
+    assert any(run.tool.endswith("-save") for run in network.runs) == bool(flushed)
+
+
+def test_a_chain_that_cannot_be_read_is_not_empty() -> None:
+    with linux_network() as network:
+        network.change(ONE_SERVICE)
+        read = network.read
+
+        def time_out(netns: str, *argv: str) -> CommandRun:
+            if SERVICE in argv:
+                raise UnreadError("timeout")
+            return read(netns, *argv)
+
+        network.read = time_out
+        assert outcome(network.predict(TO_SERVICE, netns="")) == "unread"
+
+
+@pytest.mark.parametrize("family", [4, 6])
+def test_a_listing_has_the_lines_of_iptables_save(family: int) -> None:
+    with linux_network() as network:
+        network.change(f"cd {FIXTURES}/real/node\n{LOADERS}\n{KUBE_OVN}; restore ufw")
+        network.change("""iptables -A FORWARD -m comment --comment '" -c 1 2' -c 7 90 -j DROP""")
+        stack = Stack(Model(None), "node", "", family)
+        listed = [stack.tables(name)[0] for name in ("filter", "mangle", "nat")]
+        assert not [run for run in network.runs if run.tool.endswith("-save")]
+        for table in listed:
+            [saved] = stack.whole_tables(table.name)
+            assert table.policies == saved.policies
+            assert table.lines.get("FORWARD") == saved.lines.get("FORWARD")
+            for chain in saved.policies:  # packets of the kernel may change the counters of the others
+                assert [rule.text for rule in table.chain(chain)] == [
+                    rule.text for rule in saved.chain(chain)
+                ]
 
 
 def test_rules_around_ipvs_are_read_to_the_end(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -16,6 +16,7 @@ from ko_tui.backend.access.source import PODS, SERVICES, PodRef
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import TraceReport
 from ko_tui.backend.commands.why.query import Why
+from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.trace import engine, ovn_trace, service
 from ko_tui.ovn.verdict import Verdict
 from tests.support.folders import FIXTURES
@@ -75,6 +76,25 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
             assert sorted(asked) == sorted(
                 {report.trace.plan.source.node, report.trace.plan.destination.node}
             )
+
+
+def test_a_trace_between_pods_reads_the_kernel_of_each_node_once(running_lab: RunningLab) -> None:
+    with command(running_lab) as session:
+        assert session.report("default/client default/web-1 tcp 8080").ok
+        assert len(session.pods_that_ran("nsenter")) == 2
+        assert len(session.pods_that_ran("query")) == 1
+
+
+def test_the_objects_of_flows_come_from_the_copy(running_lab: RunningLab) -> None:
+    with command(running_lab) as session:
+        cookies = [
+            uuid[:8] for uuid in session.delayed.run(lambda: session.database("sb")).table("Logical_Flow")
+        ]
+        objects = flow_objects(session, cookies)
+        assert len(session.pods_that_ran("query")) == 1
+        session.runner.reads_selectively = False
+        session.forget()
+        assert objects and objects == flow_objects(session, cookies)
 
 
 def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:

@@ -20,6 +20,7 @@ from unittest import mock
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.access.guard.check import guard_for
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.facts import stack
@@ -91,6 +92,7 @@ class Network:
             name: resources.enter_context(ThreadPoolExecutor(1, initializer=_unshare)) for name in SOURCES
         }
         self.source_port = 5000
+        self.runs: list[CommandRun] = []
         self.read = cache(self._read)
         ids = {
             name: thread.submit(threading.get_native_id).result() for name, thread in self._threads.items()
@@ -133,12 +135,12 @@ class Network:
             client.close()
             return False
 
-    def predict(self, flow: Flow) -> PathRecord:
-        """Return the record of the next connection."""
+    def predict(self, flow: Flow, netns: str = "/run/netns/node") -> PathRecord:
+        """Return the record of the next connection. Without a ``netns``, the commands are those for a node."""
         record = PathRecord()
         ports = (0, 0) if flow.protocol == "icmp" else (flow.port, self.source_port + 1)
         request = KernelPacket(flow.source, flow.address, flow.protocol, ports[0], source_port=ports[1])
-        kernel = Kernel(stack.Stack(Model(None), "node", "/run/netns/node", request.family), "node", record)
+        kernel = Kernel(stack.Stack(Model(None), "node", netns, request.family), "node", record)
         kernel.client = SocketOwner(OwnerId(frozenset({0})), OwnerId(frozenset({0})))
         with record.until_end(), reading("route", "node"):
             device = {"client": "eth0", "server": "ovn0"}.get(flow.sender)
@@ -153,8 +155,9 @@ class Network:
         guard_for("read-only")(in_netns(netns, *argv))
         run = self._run("node", f"PATH=/usr/sbin:/usr/bin exec {shlex.join(argv)}")
         if run.returncode:
-            raise UnreadError(run.stderr)
-        return CommandRun(argv, PodRef("", ""), run.stdout, run.stderr)
+            raise UnreadError(run.stderr, cause=ToolFailedError(run.stderr))
+        self.runs.append(CommandRun(argv, PodRef("", ""), run.stdout, run.stderr))
+        return self.runs[-1]
 
     def _run(self, host: str, script: str) -> subprocess.CompletedProcess[str]:
         options = {"capture_output": True, "text": True, "timeout": 60}
@@ -213,6 +216,7 @@ def linux_network() -> Iterator[Network]:
 
         with (
             mock.patch.object(stack.Stack, "run", lambda own, *argv: network.read(own.netns, *argv)),
+            mock.patch.object(stack.Stack, "is_selective", property(lambda own: not own.netns)),
             mock.patch.object(stack, "nft_listing", listing),
         ):
             yield network

@@ -10,7 +10,7 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
 
 _COMMANDS = (
-    "tables-[a-z]+-save",
+    "tables-(nft|legacy)",
     " ss ",
     " nft ",
     "ipset",

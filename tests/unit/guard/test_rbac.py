@@ -15,12 +15,12 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT, SCRIPT, batch_argv
+from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT, SCRIPT, batch_argv, fits_in_url
 from ko_tui.backend.access.guard.check import check_argv
 from ko_tui.backend.access.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
 from ko_tui.backend.access.guard.probe import PROGRAM
 from ko_tui.backend.access.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
-from ko_tui.backend.access.guard.tables import SMALL_READS
+from ko_tui.backend.access.guard.tables import LIST_NAT_CHAINS, LIST_NFT_TABLES, SMALL_READS
 from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
 from ko_tui.cli.entry import main
 from tests.support.admission import ALLOWED, CAPTURER, QUERY, READER, REFUSED, policies
@@ -121,6 +121,23 @@ def test_no_other_batch_is_admitted() -> None:
         ("nsenter", "--net=/run/netns/a", *batch_argv([LINKS])),
     ):
         assert not matched(argv) and not check_argv(argv).allowed, shlex.join(argv)
+
+
+@pytest.mark.parametrize("start", ["", "OUTPUT", "KUBE-SVC-A", f"KUBE-SVC-{'A' * 17}", "common x"])
+def test_only_the_chain_of_a_service_can_be_named(start: str) -> None:
+    argv = (*LIST_NAT_CHAINS, "2", start)
+    assert not matched(argv) and not check_argv(argv).allowed
+
+
+@pytest.mark.parametrize("read", [(*LIST_NFT_TABLES, "nat"), (*LIST_NAT_CHAINS, "2", "common")])
+def test_the_longest_batch_is_within_the_cost_limit(read: tuple[str, ...]) -> None:
+    """A match costs a tenth of the text's length times a quarter of the expression's. The limit is a million."""
+    commands: list[tuple[str, ...]] = []
+    for argv in (read, ("nsenter", f"--net=/var/run/netns/cni-{'0' * 36}", *LINKS)):
+        while len(commands) < MAX_COMMANDS and fits_in_url([*commands, argv]):
+            commands.append(argv)
+    [expression] = [pattern.expression for pattern in read_only_patterns() if NEXT in pattern.programs]
+    assert len(SEPARATOR.join(batch_argv(commands))) / 10 * len(expression) / 4 < 950_000
 
 
 # -- the policy as the API server evaluates it ---------------------------------------------------------------------

@@ -15,15 +15,18 @@ NEXT = ";"  # the argument before each command; no word of a small read matches 
 # All commands start at once, from "$@", so the shell never parses an argument. Each line of output is printed as
 # "NUMBER STREAM :TEXT". A long one is first cut into "NUMBER STREAM +TEXT", since only writes of up to PIPE_BUF bytes
 # are not interleaved (pipe(7)). Both streams get a last line "exit STATUS", and then "NUMBER end :" follows.
+# An empty stderr needs no awk: starting that costs as much as most reads.
 SCRIPT = (
     "sh",
     "-c",
-    'tag() { LC_ALL=C awk -v tag="$n $1" \'{ size = length($0); for (at = 1; at + 2000 <= size; at += 2000) '
+    'tag() { export LC_ALL=C; exec awk -v tag="$n $1" \'{ size = length($0); '
+    "for (at = 1; at + 2000 <= size; at += 2000) "
     '{ print tag " +" substr($0, at, 2000); fflush() } print tag " :" substr($0, at); fflush() }\' >&3; }; '
     f'run() {{ own=1; for word; do shift; [ "$word" != "{NEXT}" ] || own=; '
     '[ -z "$own" ] || set -- "$@" "$word"; done; '
-    '{ { (exec "$@" 2>&4 3>&- 4>&-); code=$?; printf "\\nexit $code\\n"; printf "\\nexit $code\\n" >&4; } '
-    '| tag out; } 4>&1 | tag err; echo "$n end :"; }; '
+    'err=$({ { (exec "$@" 2>&4 3>&- 4>&-); code=$?; printf "\\nexit $code\\n"; printf "\\nexit $code\\n" >&4; } '
+    '| tag out; } 4>&1); case $err in ?"exit 0") printf "$n err :\\n$n err :exit 0\\n";; '
+    '*) printf "%s\\n" "$err" | tag err;; esac; echo "$n end :"; }; '
     f'{{ n=0; for word; do shift; [ "$word" != "{NEXT}" ] || {{ run "$@" & n=$((n + 1)); }}; done; wait; }} '
     "3>&1 | cat",
     "batch",

@@ -14,7 +14,7 @@ from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.trace.name_lookup import lookup_plans, with_name_lookup
+from ko_tui.backend.commands.trace.name_lookup import complete_with_lookup, lookup_plans
 from ko_tui.backend.commands.trace.options import TraceOptions
 from ko_tui.backend.commands.trace.reporting import trace_report
 from ko_tui.backend.commands.trace.reports import (
@@ -118,7 +118,7 @@ def with_round_trip(
             trace = checked_replay(trace, recording) if recording else trace
         return trace if trace.flows.steps else with_address_resolution(cluster, trace)
 
-    result = with_name_lookup(cluster, complete(result), complete, frontend)
+    result = complete_with_lookup(cluster, result, complete, frontend)
     return _with_probe_offer(result) if cluster.live and cluster.options.mode != STRICT else result
 
 

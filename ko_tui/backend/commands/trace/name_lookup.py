@@ -28,15 +28,28 @@ from ko_tui.ovn.verdict import Verdict
 DNS_LOOKUP = "dns_lookup"
 
 
+def complete_with_lookup(
+    cluster: Cluster, result: TraceResult, complete: Callable[[TraceResult], TraceResult], frontend: Frontend
+) -> TraceResult:
+    """Return ``complete(result)`` with its DNS lookup. On a live cluster, their execs run at the same time."""
+
+    def trace_lookup() -> TraceResult | None:
+        return read_or(None, _trace_lookup, cluster, result.plan.client, complete)
+
+    is_expected = result.plan.request.hostname and result.works and cluster.runner.reads_selectively
+    lookup = cluster.pool.submit(trace_lookup).result if is_expected else trace_lookup
+    return with_name_lookup(cluster, complete(result), lookup, frontend)
+
+
 @trace_check
 def with_name_lookup(
-    cluster: Cluster, result: TraceResult, complete: Callable[[TraceResult], TraceResult], frontend: Frontend
+    cluster: Cluster, result: TraceResult, trace_lookup: Callable[[], TraceResult | None], frontend: Frontend
 ) -> TraceResult:
     """Return the trace of a working connection to a host name, with a warning if the client cannot reach DNS."""
     if not result.plan.request.hostname or not result.works:
         return result
     client = result.plan.client
-    lookup = read_or(None, _trace_lookup, cluster, client, complete)
+    lookup = trace_lookup()
     if result.flows.steps and (lookup is None or lookup.works is None):
         return _without_lookup(result)
     if lookup is None or lookup.works is None or lookup.whole.verdict is Verdict.LEFT:

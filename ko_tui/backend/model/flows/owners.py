@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from functools import cache, partial
+from functools import cache, cached_property, partial
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -15,12 +16,15 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.flows.logical import cookie_of, flow_rows, stage_hint
 from ko_tui.backend.model.flows.services import services_by_address
 from ko_tui.backend.model.names.port_group_owners import objects_by_port_group
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.northbound import NbRows
+from ko_tui.ovn.canonical_rows import canonical_row
+from ko_tui.ovn.explain.northbound import HINT_TABLES, NbRow, NbRows
 from ko_tui.ovn.explain.other_platforms import is_of_other_platform
 from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import Flow
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.regex import regex
 
@@ -40,6 +44,7 @@ class NorthboundRows(NbRows):
         self._cluster = cluster
         self._max_age = max_age
         self._required = required
+        self._sorted_uuids: dict[str, list[str]] = {}
 
     @classmethod
     def fresh(cls, cluster: Cluster) -> NorthboundRows:
@@ -49,6 +54,25 @@ class NorthboundRows(NbRows):
     def policy_of(self, kind: str, namespace: str, port_group: str) -> ObjectRef | None:
         """Return the existing policy of a kind with this port group, or None."""
         return objects_by_port_group(self._cluster, kind, namespace or None).get(port_group)
+
+    def by_prefix(self, table: str, prefix: str) -> Sequence[NbRow]:
+        """Return the matching rows. A search beyond the first table uses the copy, in place of an exec for each."""
+        if table == HINT_TABLES[0] or self._copy is None or table not in self._copy.tables:
+            return super().by_prefix(table, prefix)
+        rows = self._copy.table(table)
+        if table not in self._sorted_uuids:
+            self._sorted_uuids[table] = sorted(rows)
+        uuids = self._sorted_uuids[table]
+        matching = uuids[bisect_left(uuids, prefix) : bisect_left(uuids, f"{prefix}~")]
+        return [NbRow(table, canonical_row(table, row)) for row in map(rows.get, matching) if row]
+
+    @cached_property
+    def _copy(self) -> Database | None:
+        """The copy of a live database, if it is current and its file can be read."""
+        if not self._cluster.runner.reads_selectively:
+            return None
+        replica = read_or(None, self._cluster.replica, "nb", max_age=self._max_age)
+        return replica.value.database if replica and not replica.value.doubt else None
 
     def _read_table(self, table: str) -> Iterable[Row]:
         try:
