@@ -20,6 +20,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from typing import TypeVar
 
+from ko_tui.backend.access.priority import yield_to_foreground
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.i18n import tr
 
@@ -149,7 +150,11 @@ def counted(items: Collection[T], template: str, **values: object) -> Iterator[T
 
 
 def check_cancelled() -> None:
-    """Raise RequestCancelledError if the work was cancelled. Call it in long loops that have no step."""
+    """Raise RequestCancelledError if the work was cancelled. Call it in long computations.
+
+    It first pauses for work with priority, so do not call it while a request with a timeout is being read.
+    """
+    yield_to_foreground()
     raise_if_cancelled(current_cancel())
 
 
