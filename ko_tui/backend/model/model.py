@@ -291,8 +291,9 @@ class Model:
         self._reads.add(hash((kind.kind, key)))
         if self.has_all(kind.kind):
             return self._store(kind.kind).by_key.get(key)
-        self._requested[kind.kind].add(key)
         namespace, _, name = key.rpartition("/")
+        if self._is_fresh or not self.cluster.source.has_listed(kind.resource, namespace):
+            self._requested[kind.kind].add(key)
         try:
             with fresh_facts() if self._is_fresh else nullcontext():  # a watch may be behind
                 return kind(self.cluster.source.get(kind.resource, namespace, name)) if name else None

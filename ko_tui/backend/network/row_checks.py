@@ -15,6 +15,7 @@ from ko_tui.backend.model.row_subjects import ObjectRows, RowBatch, TableRow, ro
 from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.network.gateways import rows as gateway_rows
 from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.peers import Pods
 from ko_tui.backend.network.policies.written_rows import security_groups
 from ko_tui.backend.network.policies.written_rows import unowned as unowned_groups
 from ko_tui.backend.network.policies.written_rows.by_hand import ACL_PARENTS
@@ -51,7 +52,7 @@ def check_rows_of(model: Model, objects: Iterable[ObjectRef]) -> CheckResult:
 
     Raises UnreadError if the database cannot be read, or if there is no problem but a read has failed.
     """
-    result = check_subjects(model, map(_subject_of, objects), waits=False)
+    result = check_subjects(model, map(subject_of, objects), waits=False)
     for error in result.errors:
         if error.source == NORTHBOUND and not error.is_not_saved:
             raise error
@@ -60,7 +61,8 @@ def check_rows_of(model: Model, objects: Iterable[ObjectRef]) -> CheckResult:
     return result
 
 
-def _subject_of(item: ObjectRef) -> Subject:
+def subject_of(item: ObjectRef) -> Subject:
+    """Return the subject for the rows of an object, or for a row."""
     return row_subject(item.kind, item.path if item.kind in KINDS else item.uuid)
 
 
@@ -76,28 +78,26 @@ def network_subjects(model: Model) -> Iterator[Subject]:
     return RowBatch.of(model, (*kinds, "VpcEgressGateway", SWITCH, ROUTER, ROUTER_PORT, ROUTE, POLICY, NAT))
 
 
-def pod_subjects(
-    model: Model, nics: Sequence[Endpoint], blamed: Iterable[ObjectRef] = ()
-) -> Iterator[Subject]:
-    """Yield the subjects whose rows can affect the NICs of a pod, and the objects ``blamed`` for its traffic."""
+def pod_subjects(model: Model, nics: Sequence[Endpoint]) -> Iterator[Subject]:
+    """Yield the subjects whose rows can affect some NICs."""
     for nic in nics:
-        yield from map(row_subject, ("Pod", "Node", "Subnet"), (nic.pod_key, nic.node, nic.switch))
-    yield from map(_subject_of, blamed)
+        keys = {"Pod": nic.namespace and nic.pod_key, "Node": nic.node, "Subnet": nic.switch}
+        yield from (row_subject(kind, key) for kind, key in keys.items() if key)
     yield from RowBatch.of(model, _KINDS_FOR_ANY_POD)
     for kind in _SELECTING_KINDS:
         try:
             yield from _policy_subjects(model, kind, nics)
         except UnreadError:  # their checks report it
             yield from RowBatch.of(model, [kind])
-    for nic in nics:  # last, since it raises UnreadError
-        for key in read_if_available((), service_rows.services_absent_from, model, nic.switch):
+    for switch in sorted({nic.switch for nic in nics if nic.switch}):  # last, since it raises UnreadError
+        for key in read_if_available((), service_rows.services_absent_from, model, switch):
             yield row_subject("Service", key)
 
 
 def _policy_subjects(model: Model, kind: str, nics: Sequence[Endpoint]) -> Iterator[Subject]:
     """Yield the port groups that have a pod, and the policies whose rows have it or should have it."""
     ports = filter(None, (model.uuid_of(PORTS, nic.lsp) for nic in nics))
-    own = [group["_uuid"] for port in ports for group in model.database.table(GROUPS).containing(port)]
+    own = [group["_uuid"] for group in model.database.table(GROUPS).containing(*ports)]
     yield from (TableRow.of(GROUPS, uuid) for uuid in own)
     groups = {*own, *_groups_with_peer(model, [address for nic in nics for address in nic.ips])}
     for item in model.objects(KINDS[kind]):
@@ -110,24 +110,30 @@ def _policy_subjects(model: Model, kind: str, nics: Sequence[Endpoint]) -> Itera
 
 def _groups_with_peer(model: Model, addresses: Sequence[str]) -> Iterator[str]:
     """Yield the UUIDs of the port groups with an ACL whose address set has one of these addresses."""
-    for address in addresses:
-        for row in model.database.table(SETS).containing(f'"{address}"'):
-            for acl in model.lookup(SET_USERS, row["name"]):
-                yield from model.lookup(ACL_PARENTS[GROUPS], acl)
+    for row in model.database.table(SETS).containing(*(f'"{address}"' for address in addresses)):
+        for acl in model.lookup(SET_USERS, row["name"]):
+            yield from model.lookup(ACL_PARENTS[GROUPS], acl)
 
 
 def _may_select(model: Model, policy: TypedObject, nics: Sequence[Endpoint]) -> bool:
     """Return whether a pod is in a SecurityGroup, or is in the namespace or among the peers of a NetworkPolicy."""
     if policy.kind == "SecurityGroup":
         return any(policy.name in nic.security_groups for nic in nics)
-    pod, namespace = model.shared(_pod_and_namespace, nics[0])
-    if pod is None or namespace is None:
-        return False
-    peers = decode_policy(policy.kind, policy.raw).pod_peers
-    return policy.namespace == pod.namespace or any(
-        pods.selects(pod.raw, lambda _: namespace.labels) for pods in peers
-    )
+    examples = model.shared(_pods_with_distinct_labels, tuple(nics))
+    if any(policy.namespace == pod.namespace for pod, _ in examples):
+        return True
+    peers = decode_policy(policy.kind, policy.raw).pod_peers if examples else ()
+    return any(_is_peer(peers, *example) for example in examples)
 
 
-def _pod_and_namespace(model: Model, nic: Endpoint) -> tuple[Pod | None, Namespace | None]:
-    return model.object(Pod, nic.pod_key), model.object(Namespace, nic.namespace)
+def _is_peer(peers: Iterable[Pods], pod: Pod, namespace: Namespace) -> bool:
+    return any(pods.selects(pod.raw, lambda _: namespace.labels) for pods in peers)
+
+
+def _pods_with_distinct_labels(model: Model, nics: Sequence[Endpoint]) -> list[tuple[Pod, Namespace]]:
+    examples = {}
+    for nic in nics:
+        pod = model.object(Pod, nic.pod_key) if nic.namespace and not nic.host_network else None
+        if pod and (namespace := model.object(Namespace, nic.namespace)):
+            examples[nic.namespace, frozenset(pod.labels.items())] = pod, namespace
+    return list(examples.values())

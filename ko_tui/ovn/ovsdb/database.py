@@ -77,11 +77,13 @@ class Table:
         for uuid, stored in self._rows.items():
             yield self._decode_row(uuid, stored, columns)
 
-    def containing(self, text: str) -> Iterator[Row]:
-        """Yield the rows whose stored JSON contains ``text``, ignoring case. Other rows are not decoded."""
-        needle = text.lower().encode()
+    def containing(self, *texts: str) -> Iterator[Row]:
+        """Yield the rows whose stored JSON contains one of the texts, ignoring case. Others are not decoded."""
+        needles = [text.lower().encode() for text in texts]
+        if not needles:
+            return
         for uuid, stored in self._rows.items():
-            if needle in self.raw(uuid).lower():
+            if any(map(self.raw(uuid).lower().__contains__, needles)):
                 yield self._decode_row(uuid, stored)
 
     def raw(self, uuid: str) -> bytes:

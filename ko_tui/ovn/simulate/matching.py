@@ -287,9 +287,7 @@ def _compile_predicate(term: match.Compare, expansion: str, scope: Scope) -> Tes
 def _compare_if_known(location: FieldLocation, term: match.Compare, scope: Scope) -> Test:
     """Compile a comparison; its result is ``scope.unknown`` if it needs unknown bits or an unknown set."""
     try:
-        if scope.known is not None and _tested_bits(location, term.values) & ~scope.known.get(
-            location.key, 0
-        ):
+        if scope.known is not None and _tests_unknown_bits(location, term.values, scope, scope.known):
             raise UnknownName(term.field.name)
         return _compare_bits(location, term.op, term.values, scope)
     except UnknownName:
@@ -303,10 +301,13 @@ def _true_on_nodes(test: Test) -> Test:
     return lambda state: state["chassis"] != 0 or test(state)
 
 
-def _tested_bits(location: FieldLocation, values: tuple[match.Value, ...]) -> int:
-    """Return the bits of the state that a comparison looks at."""
-    masks = [value.mask if isinstance(value, match.Constant) else None for value in values]
-    return location.mask & (masks[0] << location.shift if len(masks) == 1 and masks[0] is not None else -1)
+def _tests_unknown_bits(
+    location: FieldLocation, values: tuple[match.Value, ...], scope: Scope, known: Mapping[str, int]
+) -> bool:
+    """Return whether a comparison looks at bits of the state that are not known. Raises UnknownName."""
+    unknown = location.mask & ~known.get(location.key, 0)
+    masks = (mask for value in values for _, mask in scope.constants(value))
+    return bool(unknown) and any(mask << location.shift & unknown for mask in masks)
 
 
 def _negation(test: Test) -> Test:

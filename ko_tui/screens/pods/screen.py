@@ -136,7 +136,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         super().__init__()
         self.inventory: Inventory | None = None
         self.states: dict[str, PodCells] = {}  # by endpoint key; shared with the columns and the filter
-        self.state_reader = StateReader(self, self._show_states)
+        self.state_reader = StateReader(self, self._show_states, lambda: self.table.rows_near_cursor())
         self.updates = InventoryUpdates(self, self._update_rows)
         self._filter = PodTableFilter(self, self.states, self._describe_rows)
         self._columns = ColumnCommands(self)
@@ -379,7 +379,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         sentence = row_sentence(row, state, table.cell) if row is not None else ()
         group = table.current_group
         self.query_one(SentenceBar).set_line(group_sentence(group, table.cell) if group else sentence)
-        self.state_reader.prefer([near.key for near in table.rows_near_cursor()])
         self.query_one(EndpointDetails).show_endpoint(row, state.state if state else None)
         if (hints := self.hints()) != self._hints:
             self._hints = hints

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
@@ -21,12 +22,14 @@ from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.pod_states.cells import PodCells
     from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
+    from ko_tui.backend.commands.pod_states.visible_rows import VisibleRows
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
-INTERVALS = {"ports": 0.5, "findings": 10.0, "connections": 1.0}
+INTERVALS = {"visible": 0.5, "ports": 0.5, "findings": 10.0, "connections": 1.0}
 RETRY_SECONDS = 60.0
 LOGIN_RETRY_SECONDS = 5.0
 RELOAD_SECONDS = 30.0  # at least, between two loads after a login: each lists all pods
@@ -34,15 +37,24 @@ OUTDATED_SECONDS = 5.0  # a small cluster is traced again sooner, so its rows do
 
 
 class StateReader:
-    """Reads the states while ``screen`` is in front, and passes them to ``show`` by endpoint key."""
+    """Reads the states while ``screen`` is in front, and passes them to ``show`` by endpoint key.
 
-    def __init__(self, screen: BaseScreen, show: Callable[[dict[str, PodCells]], None]) -> None:
+    ``visible`` returns the rows to check first.
+    """
+
+    def __init__(
+        self,
+        screen: BaseScreen,
+        show: Callable[[dict[str, PodCells]], None],
+        visible: Callable[[], Sequence[Endpoint]],
+    ) -> None:
         self._screen = screen
         self._show_states = show
         self.survey: PodSurvey | None = None
         self.parts_read: set[str] = set()
         self._states: dict[str, PodCells] = {}
-        self._visible: Sequence[str] = ()
+        self._visible = visible
+        self._visible_rows: VisibleRows | None = None
         self._waiting: dict[str, Timer] = {}  # the parts that a timer will read
         self._reloaded_at = -inf
         self._age = ""  # of the states; "" while they are current
@@ -55,7 +67,7 @@ class StateReader:
             return
         self._screen.run_task(
             part,
-            partial(self._read_in_thread, part),
+            partial(self._read_in_thread, part, self._visible() if part == "visible" else ()),
             lambda _: self._finished(part),
             on_error=partial(self._failed, part),
             on_progress=self._update,
@@ -82,24 +94,28 @@ class StateReader:
             self._waiting["connections"].stop()
             self.read("connections")
 
-    def prefer(self, keys: Sequence[str]) -> None:
-        """Trace the connections of these endpoints before those of the others."""
-        self._visible = keys
-        if self.survey is not None:
-            self.survey.visible = keys
-
-    def _read_in_thread(self, part: str, session: Cluster, cancel: Cancel) -> None:
-        from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey  # not before the first paint
+    def _read_in_thread(
+        self, part: str, visible: Sequence[Endpoint], session: Cluster, cancel: Cancel
+    ) -> None:
+        # Not before the first paint.
+        from ko_tui.backend.access.priority import foreground
+        from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
+        from ko_tui.backend.commands.pod_states.visible_rows import VisibleRows
 
         survey = self.survey = self.survey or PodSurvey()
-        survey.visible = self._visible
+        rows = self._visible_rows = self._visible_rows or VisibleRows(session, survey)
         stages = {
             "ports": survey.read_ports,
             "findings": survey.read_findings,
             "connections": survey.read_connections,
         }
         with short_switch_interval(), session.requiring_login():
-            stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.cells()))
+            if part in stages:
+                stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.cells()))
+                return
+            with foreground(), suppress(KoError):  # the other parts report it
+                if rows.read(visible, cancel):
+                    self._screen.report_progress(cancel, None)
 
     def _read_later(self, part: str, seconds: float) -> None:
         self._waiting[part] = self._screen.set_timer(seconds, partial(self.read, part))
@@ -123,17 +139,25 @@ class StateReader:
 
     def _finished(self, part: str) -> None:
         self._reload_after_login()
-        if part == "ports" and part not in self.parts_read:
+        if part == "visible" and part not in self.parts_read:
+            self.read("ports")
+        elif part == "ports" and part not in self.parts_read:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:
             self._read_later("connections", self._screen.ko.timing.connections_delay)
             self.use_shared_traces()
         self.parts_read.add(part)
-        if self._screen.session is not None and self._screen.session.live:
+        if self._repeats(part):
             self._read_later(part, INTERVALS[part])
 
-    def _update(self, states: dict[str, PodCells]) -> None:
-        self._states = states
+    def _repeats(self, part: str) -> bool:
+        is_live = self._screen.session is not None and self._screen.session.live
+        return is_live or (part == "visible" and "connections" not in self.parts_read)
+
+    def _update(self, states: dict[str, PodCells] | None) -> None:
+        """Show the states of the survey; with None, only the visible rows have changed."""
+        if states is not None:
+            self._states = states
         self._show()
 
     def update_age(self) -> None:
@@ -147,14 +171,19 @@ class StateReader:
 
     def _awaits_traces(self) -> bool:
         """Return whether a change in the cluster has not been traced for a while."""
-        if self.survey is None or not self.survey.is_outdated:
+        if self.survey is None or self._screen.session is None:
+            return False
+        from ko_tui.backend.commands.status.connection_cache import are_outdated  # as above
+
+        if not are_outdated(self._screen.session):
             return False
         return now() - self.survey.read_at.get("connections", inf) > OUTDATED_SECONDS
 
     def _show(self) -> None:
         from ko_tui.backend.commands.pod_states.cells import with_age  # as above
 
-        self._show_states(with_age(self._states, self._age) if self._age else self._states)
+        states = with_age(self._states, self._age) if self._age else self._states
+        self._show_states(states | self._visible_rows.cells() if self._visible_rows else states)
 
     def facts(self) -> list[Piece]:
         """Return the age of stale states, for the title line."""

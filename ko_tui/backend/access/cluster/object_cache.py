@@ -52,6 +52,8 @@ class CachedSource(Source, Protocol):
 
     def keep_current(self) -> None: ...
 
+    def has_listed(self, resource: Resource, namespace: str) -> bool: ...
+
     def watch_from(self, listed: ObjectList) -> ObjectWatch: ...
 
     def reopen_silent_watches(self) -> int: ...
@@ -117,6 +119,11 @@ class ObjectCache:
             kind = f"{resource.plural}.{resource.group}".rstrip(".")
             raise NotFoundError(tr('{kind} "{name}" not found', kind=kind, name=name))
         return _hold(held, ("get", scope), request)
+
+    def has_listed(self, resource: Resource, namespace: str) -> bool:
+        """Return whether the objects of a namespace are in memory, so that :meth:`get` makes no request."""
+        held = self._held()
+        return held is not None and self._covering(held, ObjectScope(resource, namespace or None)) is not None
 
     def create(self, *arguments: Any, **options: Any) -> KubeObject:
         _end_question()

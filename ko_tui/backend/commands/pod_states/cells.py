@@ -115,7 +115,7 @@ class _CellMaker:
         likeness = (
             (id(state), end.kind, end.phase, end.node, end.gateway),
             (end.pod_key in self._checks.entered_pods, self._traces.is_done(end)),
-            *map(id, (self._traces.selecting or {}).get(end.lsp, ())),
+            *map(id, self._traces.policies_of(end).policies),
             *[id(cells.get(key)) for cells in self._traced.values()],
         )
         if likeness not in self._shared:
@@ -176,7 +176,7 @@ class _CellMaker:
 
     def _policy(self, end: Endpoint, paths: Iterable[Cell]) -> Cell:
         cell = self._policy_result(end, paths)
-        selecting = (self._traces.selecting or {}).get(end.lsp, ())
+        selecting = self._traces.policies_of(end).policies
         policies = {(item.kind, item.path): item for item in (*cell.policies, *selecting)}
         return replace(cell, policies=tuple(policies.values()))
 
@@ -184,16 +184,14 @@ class _CellMaker:
         for problem in self._checks.problems.own(end):
             if isinstance(problem, PolicyDifference):
                 return replace(self._failed(problem), policies=(problem.owner,))
-        if note := self._traces.policies.get((end.lsp, end.uid)):
+        if note := self._traces.policies_of(end).note:
             outcome = Outcome.NOT_CHECKED if note.severity is Severity.UNKNOWN else Outcome.BLOCKED
             return Cell(outcome, note.title, policies=(note.cause,) if note.cause else ())
         blocked = next((cell for cell in paths if cell.outcome is Outcome.BLOCKED), None)
         return blocked or self._undecided(end) or self._selected(end)
 
     def _selected(self, end: Endpoint) -> Cell:
-        if self._traces.selecting is None:
-            return Cell(Outcome.NOT_CHECKED, tr("The policies could not be read."))
-        if policies := self._traces.selecting.get(end.lsp):
+        if policies := self._traces.policies_of(end).policies:
             return Cell(text=tr("Selected by {names}.", names=", ".join(item.path for item in policies)))
         return Cell(text=tr("No policy selects it."))
 

@@ -1,176 +1,125 @@
-"""Find the policies that block connections from other pods to each pod."""
+"""Name the policies that limit the traffic of each endpoint. ``reach`` finds out whom they block."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Mapping, Set
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+
+from msgspec import Struct
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.names.lookup import allowed_ports, first_port
+from ko_tui.backend.model.simulator import load_simulator
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
+from ko_tui.backend.network.policies.port_acls import AttachedAcl, PortAcls
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
-from ko_tui.backend.paths.reach.reachability import Reachability
-from ko_tui.backend.paths.reach.tracer import TargetPort
-from ko_tui.i18n import tr
-from ko_tui.ovn.explain.priorities import acl_use
+from ko_tui.i18n import N_, abbreviate, tr
+from ko_tui.ovn.explain.objects import external_id_object
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.trace_model import Stage
-from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.ovn.packet import Protocol
-from ko_tui.ovn.row_names import port_group_of
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.row_names import POLICY_ID_KEYS, port_group_of
 
-if TYPE_CHECKING:
-    from ko_tui.ovn.sets.endings import Ending
-    from ko_tui.ovn.sets.labels import Labels
-
-
-class CheckedPorts(NamedTuple):
-    """The ports that were checked, and how the connections to them end in each IP family."""
-
-    targets: Set[TargetPort]
-    endings: Mapping[int, Labels[Ending]]
+MAX_NAMED = 3  # policies in a title
+_TITLES = {
+    "ingress": N_("ingress limited by {name}"),
+    "egress": N_("egress limited by {name}"),
+    "both": N_("traffic limited by {name}"),
+}
 
 
-class PolicyCheck:
-    """Finds the policies that block connections to each endpoint. The methods raise ClusterError.
+class PortPolicies(Struct, frozen=True):
+    """The ``policies`` of a port, first those that limit its traffic. Only for those does it have a ``note``."""
 
-    The packet goes to a port that the endpoint serves or a policy allows; without one it is a ping. A tracer that has
-    only some endpoints must have all whose packets may be blocked.
-    """
+    note: Finding | None = None
+    policies: tuple[ObjectRef, ...] = ()
 
-    @background_work()
-    def __init__(self, cluster: Cluster, tracer: Reachability) -> None:
-        self._cluster = cluster
-        self._allowed = allowed_ports(cluster)
-        self._is_whole = tracer.is_whole
-        self.endpoints = list(filter(has_own_port, tracer.endpoints.values()))
-        self._tracer = tracer
-        self._policies: dict[str, ObjectRef] = {}  # by the names that ``blocked`` has returned
-        tracer.expected = [TargetPort(endpoint, *self._port_of(endpoint)) for endpoint in self.endpoints]
 
-    @background_work()
-    def finding(self, endpoint: Endpoint) -> Finding | None:
-        """Return a finding for the policy that blocks the most sources of one of the ``endpoints``."""
-        blocked = self.blocked(endpoint)
-        if not blocked:
-            return _unchecked_policy(self._cluster, endpoint)
-        policy = min(blocked, key=lambda name: (-blocked[name], name))
-        protocol, port = self._port_of(endpoint)
-        facts = {
-            "pod": endpoint.key,
-            "port": f"{port}/{protocol}" if port else str(protocol),
-            "name": policy,
-            "blocked": blocked[policy],
-            "total": self._count() - 1,
-        }
-        title = tr("{name} blocks {blocked} of {total} sources", **facts)
-        evidence = tr("This count includes nodes. ko-tui reach may list some of them as not checked.")
-        advice = tr("See which sources, and by which rule: ko-tui reach {pod} {port}", **facts)
-        return Finding(
-            Severity.INFO,
-            "connection.blocked",
-            title,
-            evidence,
-            next_step=advice,
-            facts=facts,
-            cause=self._policies[policy],
-        )
-
-    @property
-    def checked(self) -> CheckedPorts:
-        surveys = self._tracer.surveys.items()
-        return CheckedPorts(
-            {*self._tracer.expected}, {family: each.endings for (family, only), each in surveys if only}
-        )
-
-    @background_work()
-    def unchanged_since(self, earlier: CheckedPorts) -> set[str]:
-        """Return the keys of the endpoints to which the same flows block the same sources as earlier."""
-        same = [
-            target.destination
-            for target in self._tracer.expected
-            if target in earlier.targets and earlier.endings
-        ]
-        for family, endings in earlier.endings.items():
-            with self._tracer.nodes.applied():
-                addresses = {"", *self._tracer.survey(family, _may_count).unchanged_since(endings)}
-            same = [endpoint for endpoint in same if endpoint.ip(family) in addresses]
-        return {endpoint.key for endpoint in same}
-
-    def blocked(self, endpoint: Endpoint) -> Counter[str]:
-        """Return how many sources each policy blocks. Their own egress policies and subnets do not count."""
-        results = self._tracer.first_packets(TargetPort(endpoint, *self._port_of(endpoint)), _may_count)
-        blocked = Counter[str]()
-        for sources, example in results.parts():
-            policy = example.reach.cause if example.reach.key in ("acl", "nic_sends") else None
-            if policy and not _is_of_source(policy, endpoint, example.is_egress):
-                self._policies[_name_of(policy)] = ObjectRef(
-                    policy.kind, policy.name, policy.uuid, policy.namespace
-                )
-                blocked[_name_of(policy)] += sources.bit_count()
-        return blocked
-
-    def _port_of(self, endpoint: Endpoint) -> tuple[Protocol, int]:
-        return first_port(endpoint, self._allowed) or (Protocol.ICMP, 0)
-
-    def _count(self) -> int:
-        """Return how many endpoints of the cluster have their own port."""
-        if self._is_whole:
-            return len(self.endpoints)
-        return sum(map(has_own_port, self._cluster.inventory().endpoints))
+PoliciesByPort = Mapping[tuple[str, str], PortPolicies]
+"""By the logical port and the UID of an endpoint."""
+NO_POLICIES = PortPolicies()
 
 
 @background_work()
-def policies_by_port(cluster: Cluster) -> dict[str, list[ObjectRef]] | None:
-    """Return the policies whose port group has each logical port; None if they are unread. Raises ClusterError."""
-    model = current_model(cluster)
-    try:
-        items = [
-            ObjectRef(kind, item.name, namespace=item.namespace)
-            for kind in POLICY_KINDS
-            for item in model.objects(KINDS[kind])
-        ]
-    except UnreadError:
-        return None
-    by_group = {port_group_of(item.kind, item.namespace, item.name): item for item in items}
-    by_port: dict[str, list[ObjectRef]] = {}
-    for row in cluster.rows("sb", "Port_Group", ("name", "ports")).value:
-        # The name begins with the key of the datapath.
-        if policy := by_group.get(str(row["name"]).partition("_")[2]):
-            for port in many(row["ports"]):
-                by_port.setdefault(port, []).append(policy)
-    return by_port
+def read_policies(cluster: Cluster, endpoints: Iterable[Endpoint]) -> PoliciesByPort:
+    """Return the policies of the endpoints that have their own port. Raises ClusterError."""
+    northbound = cluster.database("nb")
+    acls = PortAcls(northbound, load_simulator(cluster).value.index)
+    owners = _group_owners(cluster, northbound)
+    return {
+        (nic.lsp, nic.uid): _policies_of(cluster, nic, acls, owners)
+        for nic in filter(has_own_port, endpoints)
+    }
 
 
-def _may_count(ending: Ending) -> bool:
-    """Return False for a request that no ACL drops, or the egress rules of a NetworkPolicy do."""
-    if ending.acl is None:
-        return bool(ending.unsupported)
-    acl = ending.acl
-    return (
-        acl.table.is_egress
-        or acl_use(Stage(acl.table.number, acl.stage, match=acl.match, priority=acl.priority))
-        != "acl_np_drop"
+def _group_owners(cluster: Cluster, northbound: Database) -> dict[str, ObjectRef]:
+    """Return the policy of each port group that has one."""
+    owners = {}
+    for row in northbound.table("Port_Group").rows(("name", "external_ids")):
+        owner = external_id_object(row["external_ids"], "node", "sg", *POLICY_ID_KEYS.values())
+        # Older releases mark the group of a node as the policy node/NAME.
+        is_of_node = owner is not None and owner.namespace == "node" and row["name"].startswith("node.")
+        if owner and owner.kind in POLICY_KINDS and not is_of_node and row["name"] != DENY_ALL_GROUP:
+            owners[row["name"]] = owner
+    for kind in POLICY_KINDS:
+        with suppress(UnreadError):  # the rows have the same names, except for a prefix or dots for hyphens
+            for item in current_model(cluster).objects(KINDS[kind]):
+                group = port_group_of(kind, item.namespace, item.name)
+                owners[group] = ObjectRef(kind, item.name, namespace=item.namespace)
+    return owners
+
+
+def _policies_of(
+    cluster: Cluster, nic: Endpoint, acls: PortAcls, owners: Mapping[str, ObjectRef]
+) -> PortPolicies:
+    check_cancelled()
+    selecting = [owners[group] for group in sorted(acls.groups(nic)) if group in owners]
+    unchecked = _unchecked_policy(cluster, nic)
+    drops = dict.fromkeys(acls.drops(nic))
+    if not drops:
+        return PortPolicies(unchecked, tuple(selecting)) if unchecked or selecting else NO_POLICIES
+    limiting = _distinct(policy for _, acl in drops for policy in _behind(acl, nic, owners, selecting))
+    directions = {direction.name for direction, _ in drops}
+    note = unchecked or _note(nic, limiting, directions.pop() if len(directions) == 1 else "both")
+    return PortPolicies(note, _distinct((*limiting, *selecting)))
+
+
+def _behind(
+    acl: AttachedAcl, nic: Endpoint, owners: Mapping[str, ObjectRef], selecting: Sequence[ObjectRef]
+) -> Sequence[ObjectRef]:
+    """Return the objects for which an ACL drops the packets of a NIC; the ACL itself if there are none."""
+    row = ObjectRef("ACL", acl.uuid[:8], acl.uuid)
+    if acl.is_by_hand:
+        return [row]
+    if acl.group == DENY_ALL_GROUP:
+        joined = [policy for policy in selecting if policy.kind == "SecurityGroup"]
+        return joined or [ObjectRef("SecurityGroup", name) for name in nic.security_groups] or [row]
+    return [owners.get(acl.group, row) if acl.group else ObjectRef("Subnet", nic.switch)]
+
+
+def _distinct(policies: Iterable[ObjectRef]) -> tuple[ObjectRef, ...]:
+    return tuple({(policy.kind, policy.path): policy for policy in policies}.values())
+
+
+def _note(nic: Endpoint, policies: Sequence[ObjectRef], direction: str) -> Finding:
+    names = [item.path if item.kind in POLICY_KINDS else f"{item.kind} {item.path}" for item in policies]
+    advice = N_("See which sources can connect: ko-tui reach {pod}")
+    if direction == "egress":
+        advice = N_("See what it can connect to: ko-tui reach --from {pod}")
+    return Finding(
+        Severity.INFO,
+        "connection.blocked",
+        tr(_TITLES[direction], name=abbreviate(names, MAX_NAMED)),
+        next_step=tr(advice, pod=nic.key),
+        facts={"pod": nic.key, "name": names[0], "policies": names, "direction": direction},
+        cause=policies[0],
     )
-
-
-def _is_of_source(policy: ObjectRef, destination: Endpoint, is_egress: bool) -> bool:
-    if policy.kind == "Subnet":
-        return policy.name != destination.switch
-    return is_egress and policy.kind in ("NetworkPolicy", "SecurityGroup")
-
-
-def _name_of(cause: ObjectRef) -> str:
-    """Return the path of a policy. A row of OVN, which is named by a priority or a UUID, also gets its kind."""
-    is_row = cause.kind == "ACL" or cause.path.isdecimal()
-    return f"{cause.kind} {cause.path}".strip() if is_row else cause.path or cause.kind
 
 
 def _unchecked_policy(cluster: Cluster, endpoint: Endpoint) -> Finding | None:

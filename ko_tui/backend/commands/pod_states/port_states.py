@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, has_own_port
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.commands.pod_states.policy_check import NO_POLICIES, PoliciesByPort, PortPolicies
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, unverified_states
@@ -33,7 +34,6 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.i18n import english, tr
-from ko_tui.ovn.object_ref import ObjectRef
 
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""
@@ -120,32 +120,34 @@ def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
 
 
 class EndpointTraces(Struct, frozen=True, dict=True):
-    """The ``connections`` from pods, or None until they are traced, and the ``policies`` that block those to them.
+    """The ``connections`` from pods, or None until they are traced, and their ``policies``.
 
     ``policies`` has an entry for the port and UID of each endpoint that is done. With ``is_stopped``, no more follow.
     """
 
     connections: PodConnections | None = None
-    policies: Mapping[tuple[str, str], Finding | None] = {}
+    policies: PoliciesByPort = {}
     is_stale: bool = False
     is_stopped: bool = False
-    selecting: Mapping[str, Sequence[ObjectRef]] | None = None  # the policies of each port; None if not read
+
+    def policies_of(self, endpoint: Endpoint) -> PortPolicies:
+        return self.policies.get((endpoint.lsp, endpoint.uid), NO_POLICIES)
 
     def is_done(self, endpoint: Endpoint) -> bool:
-        """Return whether the connections from and to an endpoint were traced."""
+        """Return whether the connections of an endpoint were traced, and its policies read."""
         has_policies = (endpoint.lsp, endpoint.uid) in self.policies or not has_own_port(endpoint)
         return self.connections is not None and has_policies
 
     def findings(self, endpoint: Endpoint) -> Sequence[Finding]:
-        """Return the connections of an endpoint that fail, and the policy that blocks those to it."""
+        """Return the connections of an endpoint that fail, and the policies that limit its traffic."""
         failed = self._failed.get(endpoint.key, ())
-        policy = self.policies.get((endpoint.lsp, endpoint.uid))
+        policy = self.policies_of(endpoint).note
         return [*failed, policy] if policy else failed
 
     @property
     def names(self) -> set[str]:
         """The keys or ports of the endpoints that have findings."""
-        return {*self._failed, *(port for (port, _), note in self.policies.items() if note)}
+        return {*self._failed, *(port for (port, _), own in self.policies.items() if own.note)}
 
     def incomplete_state(self, endpoint: Endpoint) -> Finding | None:
         """Return the state of an endpoint whose traces are missing or undecided."""

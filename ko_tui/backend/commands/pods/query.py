@@ -24,6 +24,7 @@ from ko_tui.backend.model.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
+from ko_tui.backend.model.names.lookup import inventory_in
 from ko_tui.backend.model.names.selection import (
     EmptySelectionError,
     check_filter,
@@ -167,7 +168,8 @@ class Pods(Query[PodsResult], frozen=True):
     ) -> list[tuple[Endpoint, PodCells]]:
         """Return the selected endpoints with their states, the worst first."""
         namespace = cluster.options.namespace
-        endpoints = cluster.inventory(cancel=cancel).endpoints
+        inventory = inventory_in(cluster, namespace, cancel)
+        endpoints = inventory.endpoints
         if namespace and all(endpoint.namespace != namespace for endpoint in endpoints):
             raise empty_namespace(cluster, namespace)
         is_selected = pod_filter(cluster, self.pods, namespace, self.selector, self.field_selector)
@@ -177,7 +179,7 @@ class Pods(Query[PodsResult], frozen=True):
                 tr("No pods match {name!r}.", name=self.pods), tr("To list all pods: ko-tui pods")
             )
         survey = PodSurvey({endpoint.key for endpoint in selected})
-        survey.read_all(cluster, cancel)
+        survey.read_all(cluster, cancel, inventory if namespace or len(selected) < len(endpoints) else None)
         states = survey.cells()
         if cancel.cancelled:
             states |= {
@@ -185,7 +187,7 @@ class Pods(Query[PodsResult], frozen=True):
                 for key, row in states.items()
                 if row.state.key in _UNREAD
             }
-        if survey.health and (skipped := survey.health.pods_not_read):
+        if skipped := survey.pods_not_read:
             frontend.note(describe_unread_pods(skipped))
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:

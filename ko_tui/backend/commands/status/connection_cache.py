@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Sequence
-from operator import is_
+from collections.abc import Iterable, Set
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -12,7 +11,6 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.database_size import LARGE_FLOWS
@@ -21,7 +19,8 @@ from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_problems
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.suspects import faulty_nodes
-from ko_tui.backend.commands.status.tracing import deciding_tables, trace_connections
+from ko_tui.backend.commands.status.trace_inputs import TraceInputs, affected_pods
+from ko_tui.backend.commands.status.tracing import MAX_FEW, trace_connections, trace_few
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -32,6 +31,7 @@ from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.simulator import load_for_trace, update_southbound
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.raft_state import are_all_down
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
@@ -41,7 +41,6 @@ from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.util.clock import now
 
 PAUSE_FACTOR = 9  # after tracing, wait this many times its CPU time, so that it takes a tenth of a core
@@ -50,19 +49,18 @@ STRICT_SECONDS = 60.0  # between traces in strict mode, where each change means 
 
 
 class Traced(Struct, frozen=True):
-    """Connections with what they were traced on. They were last known to be current at ``confirmed_at``."""
+    """Connections with their ``inputs``. They were last known to be current at ``confirmed_at``.
+
+    ``unexplained`` are the same without the problems behind them. Without those, all pods are traced again.
+    """
 
     connections: PodConnections
     confirmed_at: float
-    tables: Sequence[Table] = ()
-    endpoints: Sequence[Endpoint] = ()
-    problems: Sequence[Problem] = ()
-    pause_until: float = 0.0
-    tracer: Reachability | None = None  # for further traces, if these are new; too large to be kept
-
-    def has_tables_of(self, southbound: Database) -> bool:
-        """Return whether a database has the tables that were traced."""
-        return bool(self.tables) and all(map(is_, deciding_tables(southbound), self.tables))
+    inputs: TraceInputs | None = None
+    unexplained: PodConnections | None = None
+    unsettled: frozenset[str] = frozenset()  # the pods with a failure that is too new to be reported
+    pause_until: float = 0.0  # for the traces of all pods
+    is_outdated: bool = False  # a change awaits those
 
 
 class _Traces(Struct):
@@ -73,6 +71,12 @@ def last_connections(cluster: Cluster) -> Cached[PodConnections] | None:
     """Return the last result of :func:`current_traces` with the time at which it was current, or None."""
     last = session_state(cluster, _Traces).last
     return Cached(last.connections, last.confirmed_at) if last else None
+
+
+def are_outdated(cluster: Cluster) -> bool:
+    """Return whether a change has been seen for which all pods have yet to be traced again."""
+    last = session_state(cluster, _Traces).last
+    return last is not None and last.is_outdated
 
 
 @background_work()
@@ -87,12 +91,13 @@ def current_traces(
 ) -> Traced:
     """Return the connections of the selected pods, or why they were not checked. Raises only when cancelled.
 
-    They are traced again only after a change and a pause. Commands run only on nodes on which ``health`` shows a
-    fault. Work that ``is_repeated`` leaves out a large cluster in strict mode, where each change means a download.
+    Only the pods that a change affects are traced again: a few at once, and more after a pause. Commands run only on
+    nodes on which ``health`` shows a fault. Work that ``is_repeated`` leaves out a large cluster in strict mode, where
+    each change means a download.
     """
     traces = session_state(cluster, _Traces) if is_source is any_endpoint else _Traces()
     last = traces.last or Traced(PodConnections(), 0.0)
-    if now() < last.pause_until:
+    if now() < last.pause_until and (last.is_outdated or cluster.options.mode == STRICT):
         return last
     downloads = is_repeated and cluster.live and cluster.options.mode == STRICT
     try:
@@ -109,7 +114,7 @@ def current_traces(
         traced = Traced(PodConnections(not_checked=error.what, is_error=is_error), now())
     if isinstance(traced, Crash):
         traced = Traced(PodConnections(not_checked=traced.title, is_error=True, crashes=[traced]), now())
-    traces.last = replace(traced, tracer=None)
+    traces.last = traced
     return traced
 
 
@@ -137,7 +142,8 @@ def _settled(
         return traced
     with fresh_facts(), question():
         update_southbound(cluster, cancel)
-        again = _current(cluster, health, traced, is_source, cancel)
+        again = _current(cluster, health, replace(traced, pause_until=0.0), is_source, cancel)
+    again = replace(again, pause_until=max(again.pause_until, traced.pause_until))
     return _without_new_failures(again, traced.connections)
 
 
@@ -145,58 +151,104 @@ def _without_new_failures(traced: Traced, before: PodConnections) -> Traced:
     """Return traces in which a failure that is not in ``before`` is unknown. The next check then traces again."""
     known = {(failure.pod, failure.target) for failure in before.failures()}
     checks = []
+    unsettled = frozenset[str]()
     for check in traced.connections.checks:
         lasting = [
             failure for failure in check.failures if failure.cause or (failure.pod, failure.target) in known
         ]
         new = sorted({failure.pod for failure in check.failures} - {failure.pod for failure in lasting})
+        unsettled = unsettled.union(new)
         unknown = [*check.unknown_pods, *new]
         checks.append(
             replace(check, failures=lasting, unknown=len(unknown), unknown_pods=unknown) if new else check
         )
-    if checks == traced.connections.checks:
+    if not unsettled:
         return traced
-    return replace(traced, connections=replace(traced.connections, checks=checks), tables=())
+    return replace(traced, connections=replace(traced.connections, checks=checks), unsettled=unsettled)
 
 
 def _current(
     cluster: Cluster, health: Health | None, last: Traced, is_source: EndpointFilter, cancel: Cancel | None
 ) -> Traced:
-    """Return the last traces if nothing that they depend on has changed, and otherwise new ones."""
+    """Return the last traces, with new ones for the pods that a change affects."""
     replica = cluster.replica("sb", cancel=cancel)
-    tables = deciding_tables(replica.value.database)
-    is_unchanged = last.has_tables_of(replica.value.database)
-    if last.tables and not is_unchanged:
+    if last.inputs and not last.inputs.has_tables_of(replica.value.database):
         cluster.forget_inventory()  # a port with new addresses must not be traced with the old ones
     endpoints = cluster.inventory(cancel=cancel).endpoints
-    pause = STRICT_SECONDS if cluster.options.mode == STRICT else 0.0
-    confirmed_at = now() - replica.value.delay
-    problems = [
+    inputs = TraceInputs(replica.value.database, endpoints, _path_problems(health))
+    pods = _few_affected(cluster, last, inputs)
+    if pods is None and now() < last.pause_until:
+        return replace(last, is_outdated=True)
+    pause_until = now() + STRICT_SECONDS if cluster.options.mode == STRICT else last.pause_until
+    traced = Traced(
+        last.connections, now() - replica.value.delay, inputs, last.unexplained, pause_until=pause_until
+    )
+    nodes = _node_limit(cluster, health)
+    if pods is None or last.unexplained is None:
+        if last.inputs and is_source is any_endpoint:  # for the screens, while this takes
+            session_state(cluster, _Traces).last = replace(last, is_outdated=True)
+        return _with_all_traced(cluster, traced, nodes, is_source, cancel)
+    connections = last.unexplained
+    if sources := [end for end in endpoints if pods and end.key in pods and is_source(end)]:
+        load_for_trace(cluster, cancel)
+        connections = connections.updated(pods, trace_few(cluster, sources, endpoints, nodes, cancel))
+    elif pods:
+        connections = connections.updated(pods, PodConnections())
+    elif last.inputs and last.inputs.problems == inputs.problems:
+        return traced
+    return _with_connections(cluster, traced, connections)
+
+
+def _path_problems(health: Health | None) -> list[Problem]:
+    return [
         problem
         for problem in (health.checked.problems if health else ())
         if not isinstance(problem.subject, PlaneSubject | NodeLogs | NodeKernel | NodeDrops)
     ]
-    if is_unchanged and not doubts(cluster) and problems == last.problems and endpoints == last.endpoints:
-        return replace(last, confirmed_at=confirmed_at, endpoints=endpoints, pause_until=now() + pause)
+
+
+def _few_affected(cluster: Cluster, last: Traced, inputs: TraceInputs) -> Set[str] | None:
+    """Return the keys of the NICs to trace again; None if they are many, or not known."""
+    if last.inputs is None or last.unexplained is None or doubts(cluster):
+        return None
+    pods = read_or(None, affected_pods, cluster, last.inputs, inputs)
+    if pods is None:
+        return None
+    if pods:  # a failed read may work now
+        pods.update(pod for check in last.unexplained.checks for pod in check.unread_pods)
+    pods |= last.unsettled
+    return pods if len(pods) <= MAX_FEW else None
+
+
+def _with_all_traced(
+    cluster: Cluster, traced: Traced, nodes: NodeLimit, is_source: EndpointFilter, cancel: Cancel | None
+) -> Traced:
     cpu_before = time.thread_time()
     load_for_trace(cluster, cancel)
-    tracer = new_tracer(cluster, health, cancel)
-    connections = with_problems(trace_connections(cluster, tracer, is_source), CheckResult(problems))
+    tracer = Reachability(cluster, cancel=cancel, reasons=False, nodes=nodes)
+    traced = _with_connections(cluster, traced, trace_connections(cluster, tracer, is_source))
     seconds = time.thread_time() - cpu_before
-    pause = max(pause, PAUSE_FACTOR * seconds if seconds > FREE_SECONDS else 0.0)
-    if doubts(cluster):  # they can end without a change of the tables
-        tables = ()
-    return Traced(connections, confirmed_at, tables, endpoints, problems, now() + pause, tracer)
+    pause = PAUSE_FACTOR * seconds if seconds > FREE_SECONDS else 0.0
+    return replace(traced, pause_until=max(traced.pause_until, now() + pause))
 
 
-def new_tracer(cluster: Cluster, health: Health | None, cancel: Cancel | None) -> Reachability:
-    """Return a tracer for all endpoints that queries the nodes on which a status has found a fault."""
-    limit = (
-        limit_to_faults(cluster, _troubled_nodes(health), health.checked.problems)
-        if health
-        else NodeLimit(cluster, 0)
+def _with_connections(cluster: Cluster, traced: Traced, connections: PodConnections) -> Traced:
+    problems = list(traced.inputs.problems) if traced.inputs else []
+    is_reliable = not (
+        connections.crashes or doubts(cluster)
+    )  # doubts can end without a change of the tables
+    return replace(
+        traced,
+        connections=with_problems(connections, CheckResult(problems)),
+        unexplained=connections if is_reliable else None,
     )
-    return Reachability(cluster, cancel=cancel, reasons=False, nodes=limit)
+
+
+def _node_limit(cluster: Cluster, health: Health | None) -> NodeLimit:
+    """Return the limit with which traces query the nodes on which a status has found a fault."""
+    if health is None:
+        return NodeLimit(cluster, 0)
+    return limit_to_faults(cluster, _troubled_nodes(health), health.checked.problems)
 
 
 def limit_to_faults(cluster: Cluster, nodes: Iterable[str], problems: Iterable[Problem]) -> NodeLimit:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from typing import Any, ClassVar, Literal, NamedTuple
 
 from msgspec import Struct
@@ -77,13 +77,47 @@ class TargetCheck(Struct, frozen=True):
     unknown: int = 0
     failures: Sequence[FailedPodConnection] = ()
     unknown_pods: Sequence[str] = ()
-    why_unknown: str = ""  # for the first of them
-    is_unread: bool = False  # a result is unknown for a reason inside the cluster
+    unread_pods: Sequence[str] = ()  # those whose result is unknown for a reason inside the cluster
     packets: Mapping[str, TargetPacket] = {}  # by the key of each pod that was traced
     reasons: Mapping[str, str] = {}  # of ``unknown_pods``
 
-    not_in_json: ClassVar = ("failures", "unknown_pods", "why_unknown", "is_unread", "packets", "reasons")
+    not_in_json: ClassVar = ("failures", "unknown_pods", "unread_pods", "packets", "reasons")
     also_in_json: ClassVar = ("reached", "failed", "partly", "blocked_by_policy")
+
+    @classmethod
+    def combined(cls, target: Target, checks: Iterable[TargetCheck]) -> TargetCheck:
+        """Return the checks of different pods as one."""
+        parts = list(checks)
+        return cls(
+            target,
+            sum(check.traced for check in parts),
+            sum(check.unknown for check in parts),
+            [failure for check in parts for failure in check.failures],
+            [pod for check in parts for pod in check.unknown_pods],
+            [pod for check in parts for pod in check.unread_pods],
+            {pod: packet for check in parts for pod, packet in check.packets.items()},
+            {pod: reason for check in parts for pod, reason in check.reasons.items()},
+        )
+
+    def without(self, pods: Set[str]) -> TargetCheck:
+        """Return the check of all other pods."""
+        covered = {*self.packets, *self.unknown_pods, *(failure.pod for failure in self.failures)}
+        unknown = [pod for pod in self.unknown_pods if pod not in pods]
+        return TargetCheck(
+            self.target,
+            self.traced - len(covered & pods),
+            len(unknown),
+            [failure for failure in self.failures if failure.pod not in pods],
+            unknown,
+            [pod for pod in self.unread_pods if pod not in pods],
+            {pod: packet for pod, packet in self.packets.items() if pod not in pods},
+            {pod: reason for pod, reason in self.reasons.items() if pod not in pods},
+        )
+
+    @property
+    def why_unknown(self) -> str:
+        """The reason for :attr:`first_unknown`, or ""."""
+        return self.reasons.get(self.first_unknown, "")
 
     @property
     def first_unknown(self) -> str:
@@ -131,6 +165,14 @@ class PodConnections(Struct, frozen=True):
     def check(self, target: Target) -> TargetCheck:
         """Return the check of a target; one without traces if there is none."""
         return next((check for check in self.checks if check.target == target), TargetCheck(target))
+
+    def updated(self, pods: Set[str], traced: PodConnections) -> PodConnections:
+        """Return the connections with those of some pods replaced. A pod that ``traced`` lacks is removed."""
+        checks = (
+            TargetCheck.combined(target, (self.check(target).without(pods), traced.check(target)))
+            for target in TARGET_NAMES
+        )
+        return PodConnections([check for check in checks if check.traced], crashes=traced.crashes)
 
     def failures(self) -> Iterator[FailedPodConnection]:
         """Yield the failures of all checks, those to the gateway first."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -17,7 +16,7 @@ from ko_tui.backend.access.kinds.services import RULE_PREFIXES, SwitchLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import VpcDns
 from ko_tui.backend.access.progress import step
-from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, RequestCancelledError
+from ko_tui.backend.access.source import Cancel, ForbiddenError, NotInSnapshotError, RequestCancelledError
 from ko_tui.backend.commands.status.connections import (
     FailedPodConnection,
     PodConnections,
@@ -34,10 +33,11 @@ from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.controller_flags import disabling_flag
 from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.names.kinds import list_optional
-from ko_tui.backend.model.names.lookup import service_ports
-from ko_tui.backend.model.node_limit import MAX_NODES
+from ko_tui.backend.model.names.lookup import nics_by_port_binding, service_ports
+from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
+from ko_tui.backend.network.services.endpoints import backend_addresses
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, UNCONFIRMED
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach
@@ -46,21 +46,15 @@ from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.backend.paths.trace.targets import API_SERVICE
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.packet import Protocol
-
-T = TypeVar("T")
 
 NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
+_UNREAD = (PATH_UNREAD, UNCONFIRMED, "not_traced")
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
-_DECIDING_TABLES = ("Logical_Flow", "Port_Group", "Address_Set", "Port_Binding", "Load_Balancer")
-
-
-def deciding_tables(southbound: Database) -> tuple[Table, ...]:
-    """Return the tables whose changes are worth new traces. Each stays the same object until it changes."""
-    return tuple(map(southbound.table, _DECIDING_TABLES))
+MAX_FEW = 150
+"""The number of endpoints up to which their own checks and traces cost less than those of a large cluster."""
 
 
 @background_work()
@@ -109,7 +103,7 @@ class _Targets:
             self._trace("gateway", Endpoint("address", address, ips=(address,)), Protocol.ICMP, 0, pods)
             for (_, address), pods in by_gateway.items()
         )
-        return _combined("gateway", checks)
+        return TargetCheck.combined("gateway", checks)
 
     def dns(self) -> TargetCheck:
         """Trace to the DNS that each pod uses: that of the cluster in the default VPC, and a VpcDns in another."""
@@ -121,7 +115,7 @@ class _Targets:
                 _other_servers(self._in_default_vpc, service),
                 _other_family(clients, service),
             )
-        return _combined("dns", checks)
+        return TargetCheck.combined("dns", checks)
 
     def api_server(self) -> TargetCheck:
         """Trace to the Service ``kubernetes`` from the default VPC."""
@@ -236,12 +230,11 @@ class _Targets:
             for result, reached in verdicts
             if reached is None
         }
-        why = unknown[min(unknown)] if unknown else ""
-        is_unread = any(result.key in (PATH_UNREAD, UNCONFIRMED, "not_traced") for result in results)
+        unread = [result.source.key for result in results if result.key in _UNREAD]
         packet = TargetPacket(request.destination, str(request.protocol), request.dst_port)
         packets = {result.source.key: packet for result in results}
         return TargetCheck(
-            target, len(results), len(unknown), failures, sorted(unknown), why, is_unread, packets, unknown
+            target, len(results), len(unknown), failures, sorted(unknown), unread, packets, unknown
         )
 
     def _verdict(self, target: Target, destination: Endpoint, result: Reach) -> bool | None:
@@ -315,6 +308,29 @@ def target_services(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
     ]
 
 
+def target_backends(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Endpoint]:
+    """Return the pods and nodes that serve DNS and the API. ``endpoints`` has all nodes and Services."""
+    addresses = {ip for service in target_services(endpoints) for ip in backend_addresses(cluster, service)}
+    nodes = [end for end in endpoints if end.kind == "node" and not addresses.isdisjoint(end.ips)]
+    return [*nics_by_port_binding(cluster, addresses), *nodes]
+
+
+def trace_few(
+    cluster: Cluster,
+    sources: Sequence[Endpoint],
+    endpoints: Sequence[Endpoint],
+    nodes: NodeLimit,
+    cancel: Cancel | None,
+) -> PodConnections:
+    """Return :func:`trace_connections` for a few sources. Of ``endpoints``, only the nodes and Services are used."""
+    ends = [end for end in endpoints if end.kind == "node"]
+    ends += (*target_services(endpoints), *target_backends(cluster, endpoints))
+    ends += (nic for source in sources for nic in (source, *source.attached))
+    keys = {source.key for source in sources}
+    tracer = Reachability(cluster, cancel=cancel, reasons=False, nodes=nodes, endpoints=ends)
+    return trace_connections(cluster, tracer, lambda nic: nic.key in keys)
+
+
 def _other_servers(pods: Sequence[Endpoint], service: Endpoint) -> TargetCheck:
     """Return the check for the pods whose dnsConfig names another server than a Service."""
     others = [pod for pod in pods if pod.resolver not in ("", CLUSTER_DNS, NODE_DNS, *service.ips)]
@@ -335,7 +351,7 @@ def _shares_family(pod: Endpoint, destination: Endpoint) -> bool:
 
 def _unknown_dns(pods: Sequence[Endpoint], why: str) -> TargetCheck:
     reasons = {pod.key: why for pod in pods}
-    return TargetCheck("dns", len(pods), len(pods), unknown_pods=[*reasons], why_unknown=why, reasons=reasons)
+    return TargetCheck("dns", len(pods), len(pods), unknown_pods=[*reasons], reasons=reasons)
 
 
 def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
@@ -352,27 +368,3 @@ def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
         key=lambda service: (service.name != "kube-dns", service.namespace != "kube-system"),
         default=None,
     )
-
-
-def _combined(target: Target, checks: Iterable[TargetCheck]) -> TargetCheck:
-    parts = list(checks)
-    failures = [failure for check in parts for failure in check.failures]
-    traced = sum(check.traced for check in parts)
-    unknown = sum(check.unknown for check in parts)
-    unknown_pods = [pod for check in parts for pod in check.unknown_pods]
-    why = next((check.why_unknown for check in parts if check.unknown_pods), "")
-    return TargetCheck(
-        target,
-        traced,
-        unknown,
-        failures,
-        unknown_pods,
-        why,
-        any(check.is_unread for check in parts),
-        _merged(check.packets for check in parts),
-        _merged(check.reasons for check in parts),
-    )
-
-
-def _merged(parts: Iterable[Mapping[str, T]]) -> dict[str, T]:
-    return {pod: value for part in parts for pod, value in part.items()}

@@ -9,41 +9,40 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import SUBNETS, Cancel, UnknownNameError
 from ko_tui.backend.commands.ko.diagnose.checks import DiagnoseScope, diagnose
+from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
 from ko_tui.backend.commands.pod_states.pod_network import (
     failure_headline,
     headline,
     passed_step,
     pod_network,
 )
-from ko_tui.backend.commands.pod_states.pod_survey import read_states
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
-    EndpointTraces,
     endpoint_findings,
     is_policy_note,
 )
+from ko_tui.backend.commands.pod_states.prefetch import prefetch_for_pods
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.commands.query import Frontend, Query, argument, connection_argument, option
 from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.commands.status.connections import TARGET_NAMES, TARGET_PHRASES, PodConnections, Target
 from ko_tui.backend.commands.status.consequences import POD_KEYS, UNVERIFIED
+from ko_tui.backend.commands.status.tracing import target_backends
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.commands.whois.query import Whois, WhoisResult, whois
-from ko_tui.backend.commands.why.pod_checks import check_one_pod, trace_one_pod
-from ko_tui.backend.commands.why.pod_prefetch import prefetch_for_pod
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     CRASHED,
-    Crash,
     findings_of,
-    run_check,
     without_repeated_crashes,
 )
 from ko_tui.backend.model.current import current_model
@@ -51,7 +50,7 @@ from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
 from ko_tui.backend.model.findings import add_unread, cluster_findings, finding_of, noting_unread
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.names.lookup import find_subject
+from ko_tui.backend.model.names.lookup import find_subject, inventory_in, inventory_on
 from ko_tui.backend.model.names.pod_lookup import workload_pods
 from ko_tui.backend.model.names.syntax import (
     describing_command,
@@ -70,7 +69,7 @@ from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.selected_pods import why_empty
 from ko_tui.backend.network.subjects import service_subjects
 from ko_tui.backend.network.subnets.manifests import check_applied_subnets
-from ko_tui.errors import PolicyRefusal, UsageError
+from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.arguments import OUTPUT
@@ -211,7 +210,8 @@ def _worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) 
     keys = [pod.key for pod in pods]
     if len(keys) < 2:
         return "".join(keys)
-    states = read_states(cluster, cancel, only=set(keys))
+    survey = PodSurvey(set(keys))
+    states = survey.read_all(cluster, cancel, inventory_in(cluster, pods[0].namespace, cancel))
     worst = min(keys, key=lambda key: RANK[states[key].severity if key in states else Severity.UNKNOWN])
     if worst in states and states[worst].severity in PASSED:
         frontend.note(
@@ -253,7 +253,10 @@ def _find(cluster: Cluster, name: str) -> Endpoint:
 def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = None) -> Report:
     """Return the steps to a pod's network and, if all are done, the problems behind ``pods``."""
     if cluster.live and nic.lsp and nic.phase == "Running":
-        prefetch_for_pod(cluster, nic, cancel)
+        prefetch_for_pods(cluster, cancel)
+        cluster.pool.submit(
+            lambda: target_backends(cluster, inventory_on(cluster, nic.node, cancel).endpoints)
+        )
     report = pod_network(cluster, nic, *nic.attached, ahead=True)
     if RANK[report.worst] >= RANK[Severity.INFO]:
         later = findings_of(_check_running, cluster, (nic, *nic.attached), cancel)
@@ -270,10 +273,9 @@ def _manifest_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
 
 def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
     """Return what works for a pod that has been set up, and then its problems, causes first."""
-    checks = check_one_pod(cluster, nics)
-    traces = run_check(trace_one_pod, cluster, nics, checks.result, cancel)
-    if isinstance(traces, Crash):
-        traces = EndpointTraces(PodConnections(crashes=[traces]))
+    pod = FewEndpoints(cluster, nics, _inventory_around(cluster, nics[0], cancel))
+    checks = pod.check()
+    traces = pod.trace(checks, cancel)
     connections = traces.connections or PodConnections()
     states = dict.fromkeys(state for nic in nics for state in endpoint_findings(nic, checks, traces))
     steps = [
@@ -287,14 +289,23 @@ def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | 
     return sorted(steps, key=lambda step: step.severity not in PASSED)
 
 
+def _inventory_around(cluster: Cluster, nic: Endpoint, cancel: Cancel | None) -> Inventory:
+    """Return all nodes and Services; an incomplete inventory if they cannot be listed."""
+    try:
+        return inventory_on(cluster, nic.node, cancel)
+    except KoError as error:
+        return Inventory((), 0.0, complete=False, problems=(error.what,))
+
+
 def _inside_steps(nics: Sequence[Endpoint], checks: EndpointChecks) -> Iterator[Finding]:
     """Yield the step that the pod has its addresses, or why there is no way to read them."""
-    is_changed = any(isinstance(problem, (AddressRemoved, MacChanged)) for problem in checks.result.problems)
+    problems = (problem for nic in nics for problem in checks.problems.own(nic))
+    is_changed = any(isinstance(problem, (AddressRemoved, MacChanged)) for problem in problems)
     if checks.entered_pods and not is_changed:
         address = ", ".join(ip for nic in nics if nic.lsp for ip in nic.ips)
         yield passed_step("pod.inside", tr("Address inside the pod"), address, address=address)
     for error in checks.result.errors:
-        if error.source == INSIDE_PODS and not error.is_error:
+        if error.source == INSIDE_PODS and not error.is_error and error.node in ("", nics[0].node):
             severity = Severity.SKIPPED if isinstance(error.cause, PolicyRefusal) else Severity.UNKNOWN
             yield Finding(
                 severity, "pod.inside", tr("Address inside the pod"), error.reason, next_step=error.advice
@@ -311,7 +322,7 @@ def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]
         if check.unknown:
             usual = tr("It depends on the physical network or on a proxy outside OVN.")
             step = _unverified(check.target, check.why_unknown or usual)
-            yield replace(step, severity=Severity.UNKNOWN) if check.is_unread else step
+            yield replace(step, severity=Severity.UNKNOWN) if check.unread_pods else step
         else:
             name = tr(TARGET_NAMES[check.target])
             yield passed_step("pod.traced", name, Outcome.ALLOWED.label, target=check.target)

@@ -138,6 +138,13 @@ def inventory_on(cluster: Cluster, node: str, cancel: Cancel | None = None) -> I
     return list_inventory(cluster.source, cluster.pool, pods={"field_selector": selector}, cancel=cancel)
 
 
+def inventory_in(cluster: Cluster, namespace: str, cancel: Cancel | None = None) -> Inventory:
+    """Return at least the pods of a namespace, or all for "", and all nodes and Services. Raises ClusterError."""
+    if not (namespace and cluster.live):
+        return cluster.inventory(cancel=cancel)
+    return list_inventory(cluster.source, cluster.pool, pods={"namespace": namespace}, cancel=cancel)
+
+
 def missing_port(port: str, key: str = "") -> NotTraceableError:
     """Return the error for a sender without a logical port. Without its ``key``, the port's name gives the pod."""
     owner = pod_of_port(port)

@@ -74,6 +74,11 @@ def _with_missing_targets(model: Model) -> Iterator[Outlier]:
             yield Outlier("", "", error.source)
 
 
+class Referrer(ObjectSubject, frozen=True):
+    """A pod, for the check of its references alone. As an Outlier, it would need all IP objects."""
+
+
+@Referrer.check_kinds(Pod)
 @Outlier.check_kinds(*KINDS.values())
 def check_references(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
     """Check that the objects exist that an object refers to. For one that is not ready, that problem names them."""

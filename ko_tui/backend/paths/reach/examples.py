@@ -178,7 +178,7 @@ class Examples:
         bit = roster.bit(end)
         if not bit or _is_unique(endings, check) or example.reach.cause_is_named_like(end):
             return bit
-        if end.kind == "node" and check.traces_reply:  # its own routes decide whether its packets enter OVN
+        if end.kind == "node":  # its own routes decide whether its packets enter OVN
             return bit
         is_dropped = all(ending.acl and not ending.is_reply for ending in endings)
         kinds = self._kinds.when_dropped if is_dropped else self._kinds.when_passed

@@ -28,13 +28,8 @@ class Kinds(NamedTuple):
     when_passed: Sequence[int]
 
 
-def kinds_of(
-    model: Model, endpoints: Sequence[Endpoint], unusual: Container[str], *, with_routes: bool
-) -> Kinds:
-    """Return which endpoints are alike. One with an ``unusual`` address is like no other.
-
-    Without ``with_routes``, the packets of nodes and of further NICs are taken to enter OVN.
-    """
+def kinds_of(model: Model, endpoints: Sequence[Endpoint], unusual: Container[str]) -> Kinds:
+    """Return which endpoints are alike. One with an ``unusual`` address is like no other."""
     conditions = _conditions(model, endpoints)
     settings = cache(partial(_node_settings, model))
     contested = {route.router for route in read_or((), competing_routes, model)}
@@ -42,7 +37,7 @@ def kinds_of(
     when_passed = []
     for endpoint in endpoints:
         check_cancelled()
-        has_own_routes = endpoint.vlan or (with_routes and endpoint.kind in ("node", "attachment"))
+        has_own_routes = endpoint.vlan or endpoint.kind in ("node", "attachment")
         routes = has_own_routes and (
             endpoint.kind,
             endpoint.switch,

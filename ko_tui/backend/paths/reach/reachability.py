@@ -36,7 +36,7 @@ from ko_tui.backend.paths.reach.results import Example, Leg, Results
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer, TargetPort
 from ko_tui.backend.paths.trace.default_port import with_default_port
-from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request
+from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
@@ -45,7 +45,6 @@ from ko_tui.util.bit_masks import lowest_bit
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.reach.survey import Survey
-    from ko_tui.ovn.sets.endings import Ending
 
 MIN_SOURCES_TO_GROUP = 30
 MIN_PAIRS_TO_GROUP = 200  # of fewer sources and many destinations
@@ -53,7 +52,6 @@ MIN_PAIRS_TO_GROUP = 200  # of fewer sources and many destinations
 OnProgress = Callable[[int, int], None]
 """Gets the number of finished items, and their total."""
 EndpointFilter = Callable[[Endpoint], bool]
-EndingFilter = Callable[["Ending"], bool]
 
 
 def any_endpoint(_endpoint: Endpoint) -> bool:
@@ -105,7 +103,8 @@ class Reachability:
 
     Use one instance for all destinations: what they share takes longer than a destination does. Without ``reasons``,
     the results name the policy that stops the packets, but not its rule. Only the ``nodes`` of a limit are queried.
-    ``endpoints`` take the place of all those of the cluster. Set ``expected`` to the targets that will follow.
+    ``endpoints`` take the place of all those of the cluster, and are traced one by one.
+    Set ``expected`` to the targets that will follow.
     """
 
     def __init__(
@@ -121,7 +120,7 @@ class Reachability:
         self._cluster = cluster
         self._cancel = cancel
         self._names_rules = reasons
-        self.is_whole = endpoints is None
+        self._is_whole = endpoints is None
         if reasons and cluster.live:
             _prefetch_for_reasons(cluster, cancel)
         if endpoints is None:
@@ -129,7 +128,7 @@ class Reachability:
         self.roster = Roster(list(endpoints))
         self.endpoints = self.roster.endpoints
         self.expected: Sequence[TargetPort] = ()
-        self.surveys: dict[tuple[int, EndingFilter | None], Survey] = {}
+        self._surveys: dict[int, Survey] = {}  # by IP family
         self._unread_receivers: dict[str, int] = {}  # for each destination, the nodes that were left out
 
     def sources(self, destination: Endpoint, is_source: EndpointFilter = any_endpoint) -> int:
@@ -177,22 +176,10 @@ class Reachability:
                 cancel=self._cancel,
                 names_rules=self._names_rules,
             )
-            results = self._trace_all(tracer, sources, None, on_progress)
+            results = self._trace_all(tracer, sources, on_progress)
         why = tr("Not checked: the routes of these nodes were not read.")
         results = results.with_results(Reach.undecided(node, "node_not_checked", why) for node in unread)
         return replace(with_policy_differences(self._cluster, differences, results, request), checked=checked)
-
-    def first_packets(self, target: TargetPort, only: EndingFilter) -> Results:
-        """Trace requests without replies from all senders. Those that ``only`` rejects may be taken to arrive."""
-        destination, protocol, port = target
-        request = TraceRequest(EVERY_SOURCE, destination.key, protocol, dst_port=port, engine="local")
-        tracer = DestinationTracer(
-            self._cluster, request, destination, self.roster, names_rules=False, traces_reply=False
-        )
-        with self.nodes.applied():
-            return self._trace_all(
-                tracer, self.roster.all & ~self.roster.bit(destination), only, ignore_progress
-            )
 
     def _differences(self) -> PolicyDifferences:
         return read_policy_differences(self._cluster) if self._names_rules else {}
@@ -243,9 +230,7 @@ class Reachability:
         backends = sorted(backend_nodes(self._cluster, destination)) if self._cluster.live else []
         return [destination.node] if destination.node else backends
 
-    def _trace_all(
-        self, tracer: DestinationTracer, sources: int, only: EndingFilter | None, on_progress: OnProgress
-    ) -> Results:
+    def _trace_all(self, tracer: DestinationTracer, sources: int, on_progress: OnProgress) -> Results:
         """A pod that sends by another of its NICs gets the result of that NIC, if that is a source too."""
         rerouted = self.roster.rerouted(tracer.target.destination)
         copied = {pod: nic for pod, nic in rerouted.items() if pod & sources and nic & sources}
@@ -257,7 +242,7 @@ class Reachability:
         try:
             for family, alike in self._by_family(tracer, sources & ~sum(rerouted)):
                 pools += (
-                    self.survey(family, only).pools(tracer, alike)
+                    self._survey(family).pools(tracer, alike)
                     if family
                     else _unsent(tracer, self.roster, alike)
                 )
@@ -268,7 +253,7 @@ class Reachability:
                 examples.append(tracer.trace(source)[0])
                 on_progress(count - sources.bit_count() + len(examples), count)
         except RequestCancelledError:
-            if only or not (self._cancel and self._cancel.cancelled):
+            if not (self._cancel and self._cancel.cancelled):
                 raise
         return (
             Results(self.roster, tracer.target.destination, pools).with_examples(examples).with_copies(copied)
@@ -279,7 +264,7 @@ class Reachability:
         destination = tracer.target.destination
         count = sources.bit_count()
         is_many = count >= MIN_SOURCES_TO_GROUP or count * len(self.expected) >= MIN_PAIRS_TO_GROUP
-        if not (is_many or self.surveys) or not _is_usual(tracer.request, destination):
+        if not self._is_whole or not (is_many or self._surveys) or not _is_usual(tracer.request, destination):
             return
         sources &= ~self.roster.same_host(destination)
         for family in filter(destination.ip, [tracer.request.family] if tracer.request.family else (4, 6)):
@@ -289,14 +274,14 @@ class Reachability:
         if not tracer.request.family and sources:
             yield 0, sources
 
-    def survey(self, family: int, only: EndingFilter | None) -> Survey:
-        """Return one of the ``surveys``, and create it if necessary."""
+    def _survey(self, family: int) -> Survey:
         from ko_tui.backend.paths.reach.survey import Survey  # loads the engine
 
-        if (family, only) not in self.surveys:
-            survey = Survey(self._cluster, self.roster, family, self.expected, self._differences(), only)
-            self.surveys[family, only] = survey
-        return self.surveys[family, only]
+        if family not in self._surveys:
+            self._surveys[family] = Survey(
+                self._cluster, self.roster, family, self.expected, self._differences()
+            )
+        return self._surveys[family]
 
 
 def _unsent(tracer: DestinationTracer, roster: Roster, sources: int) -> Iterator[tuple[int, Sequence[Leg]]]:

@@ -22,14 +22,12 @@ _WORST_FIRST = {False: 0, None: 1, True: 2}
 class Example(Struct, frozen=True, eq=False, dict=True):
     """The result of a traced connection, which may stand for others.
 
-    ``backend`` is the pod or address behind a Service if the result is for that alone. ``is_egress`` is whether
-    a rule at the source's port drops the packet.
+    ``backend`` is the pod or address behind a Service if the result is for that alone.
     """
 
     reach: Reach
     destination: Endpoint
     backend: Endpoint | None = None
-    is_egress: bool = False
 
     @cached_property
     def state(self) -> Hashable:
@@ -98,11 +96,8 @@ class Results(Struct, frozen=True, dict=True):
         copies: list[Example] = []
         for copy, original in originals.items():
             results = self.only(original)
-            is_egress = any(example.is_egress for mask, example in results.parts() if mask)
             source = self.roster.senders[lowest_bit(copy)]
-            copies += (
-                Example(replace(reach, source=source), self.destination, None, is_egress) for reach in results
-            )
+            copies += (Example(replace(reach, source=source), self.destination) for reach in results)
         return self.with_examples(copies)
 
     def parts(self) -> Iterator[Part]:

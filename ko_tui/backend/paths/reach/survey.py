@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -27,7 +27,6 @@ from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.ovn.packet import Protocol, split_port
 from ko_tui.ovn.sets.endings import Ending, Fate
 from ko_tui.ovn.sets.evaluation import Evaluation, Extent
-from ko_tui.ovn.sets.labels import Labels
 from ko_tui.ovn.sets.space import PacketSet, Variable
 from ko_tui.util.bit_masks import lowest_bit, masks_by_key, refine
 
@@ -40,8 +39,7 @@ _MAX_SINGLE = 3  # destinations that were not expected, after which all are eval
 class Survey:
     """The connections of a roster in one IP family. The methods raise KoError.
 
-    The ``expected`` targets are evaluated together. With ``only``, requests with other endings are taken to connect,
-    and replies are left out. See ``kinds_of`` for ``unusual``.
+    The ``expected`` targets are evaluated together. See ``kinds_of`` for ``unusual``.
     """
 
     def __init__(
@@ -51,19 +49,16 @@ class Survey:
         family: int,
         expected: Iterable[TargetPort],
         unusual: Container[str] = (),
-        only: Callable[[Ending], bool] | None = None,
     ) -> None:
         self._cluster = cluster
         self._roster = roster
         self._family = family
         self._unusual = unusual
-        self._only = only
         self._sets = connection_sets(cluster, roster, family)
         self._space = self._sets.space
         self._named = NamedSenders(self._sets)
         self._examples: dict[Budget | None, Examples] = {}
-        self._evaluations: dict[Extent, tuple[Evaluation, Labels[Ending]]] = {}
-        self._extent = Extent.REQUESTS if only else Extent.REPLIES
+        self._evaluations: dict[Extent, Evaluation] = {}
         self._unexpected = 0
         self._hairpins = 0
         with self._space.bounded():
@@ -91,26 +86,6 @@ class Survey:
                 yield clients, list({leg.backend: leg for leg in legs}.values())
         way = Way(tracer, destination, "", traits)
         yield sources, [self._leg(examples, way, {**values, Variable.BACKEND: 0}, sources)]
-
-    @property
-    def endings(self) -> Labels[Ending]:
-        """The endings of the expected connections."""
-        with self._space.bounded():
-            return self._evaluation(self._extent)[1]
-
-    def unchanged_since(self, earlier: Labels[Ending]) -> set[str]:
-        """Return the addresses to which all connections are known to have the same :attr:`endings` as earlier."""
-        if earlier.space is not self._space:
-            return set()
-        with self._space.bounded():
-            unknown = self.endings.where(lambda ending: ending.fate is Fate.UNKNOWN).relation
-            changed = self._space.project(
-                self.endings.relation ^ earlier.relation | unknown, Variable.DESTINATION
-            )
-            mask = self._space.mask(changed, Variable.DESTINATION)
-        return {
-            address for number, address in enumerate(self._sets.hosts.destinations) if not mask >> number & 1
-        }
 
     def _values(self, address: str, protocol: Protocol, port: int) -> _Values:
         """Return the variables of a destination, and include it in the next evaluations."""
@@ -142,35 +117,31 @@ class Survey:
             if is_plain_address(address)
         )
 
-    def _evaluation(self, extent: Extent) -> tuple[Evaluation, Labels[Ending]]:
+    def _evaluation(self, extent: Extent) -> Evaluation:
         if extent not in self._evaluations:
             connections = self._wanted & self._sets.from_inside
             if extent is Extent.HAIRPINS:
-                balanced = self._evaluation(self._extent)[0].backends.relation
+                balanced = self._evaluation(Extent.REPLIES).backends.relation
                 connections &= self._space.project(balanced, Variable.DESTINATION, Variable.OUTSIDE)
             with step(N_("evaluating the flows")):
-                evaluation = self._sets.evaluate(connections, extent)
-            endings = evaluation.endings.where(self._only) if self._only else evaluation.endings
-            self._evaluations[extent] = evaluation, endings
+                self._evaluations[extent] = self._sets.evaluate(connections, extent)
         return self._evaluations[extent]
 
     def _balanced(self, values: _Values) -> dict[Sequence[str], int]:
         with self._space.bounded():
-            senders = self._evaluation(self._extent)[0].backends.senders({**values, Variable.BACKEND: 0})
+            senders = self._evaluation(Extent.REPLIES).backends.senders({**values, Variable.BACKEND: 0})
         return {pools[0]: mask for pools, mask in senders.items() if len(pools) == 1}
 
-    def _classes(self, extent: Extent, values: _Values, sources: int) -> list[tuple[Endings, int]]:
+    def _classes(self, values: _Values, sources: int) -> list[tuple[Endings, int]]:
         with self._space.bounded():
-            senders = self._evaluation(extent)[1].senders(values)
+            senders = self._evaluation(Extent.REPLIES).endings.senders(values)
         others = (self._roster.all | self._sending) & ~sources
         classes = [(endings, mask & sources if mask & others else mask) for endings, mask in senders.items()]
-        return [*classes, (_UNKNOWN, 0 if self._only else sources & ~self._sending)]
+        return [*classes, (_UNKNOWN, sources & ~self._sending)]
 
     def _leg(self, examples: Examples, way: Way, values: _Values, sources: int) -> Leg:
         own = sources & self._own_bits(way)
-        parts = (
-            examples.parts(way, self._classes(self._extent, values, sources ^ own)) if sources != own else []
-        )
+        parts = examples.parts(way, self._classes(values, sources ^ own)) if sources != own else []
         if own:
             endings = self._hairpin(values, own)
             traits = way.traits if endings == (Ending(Fate.DELIVERED),) else (way.traits, way.tracer.target)
@@ -183,7 +154,7 @@ class Survey:
         if self._hairpins <= _FEW_HAIRPINS or sender.bit_count() > 1:
             return _UNKNOWN
         with self._space.bounded():
-            endings = self._evaluation(Extent.HAIRPINS)[1].of_sender(values, lowest_bit(sender))
+            endings = self._evaluation(Extent.HAIRPINS).endings.of_sender(values, lowest_bit(sender))
         # With session affinity, the second packet may take another path.
         return endings if endings and not endings[0].is_indirect else _UNKNOWN
 
@@ -234,9 +205,7 @@ class Survey:
             if (":" in host) == (self._family == 6)
         ]
         classes = [
-            each
-            for to in (values, *direct)
-            for each in self._classes(self._extent, {**to, Variable.BACKEND: 0}, sources)
+            each for to in (values, *direct) for each in self._classes({**to, Variable.BACKEND: 0}, sources)
         ]
         by_proxy = masks_by_key(
             map(partial(proxy_class, self._cluster, service=service), self._roster.senders)
@@ -253,8 +222,8 @@ class Survey:
         if model.budget not in self._examples:
             limited = model if model.budget else Model(self._cluster, is_narrow=True, budget=Budget())
             with step(N_("comparing ports")):
-                kinds = kinds_of(limited, self._roster.senders, self._unusual, with_routes=not self._only)
-            if tracer.traces_arp and not self._only:
+                kinds = kinds_of(limited, self._roster.senders, self._unusual)
+            if tracer.traces_arp:
                 named = (*self._roster.on_switch.values(), *self._named.by_arp_rules())
                 kinds = kinds._replace(when_passed=refine(self._roster.all, [*kinds.when_passed, *named]))
             self._examples = {model.budget: Examples(self._roster, kinds, self._named)}

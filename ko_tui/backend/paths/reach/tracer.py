@@ -67,7 +67,6 @@ class DestinationTracer:
         *,
         cancel: Cancel | None = None,
         names_rules: bool = True,
-        traces_reply: bool = True,
     ) -> None:
         self.cluster = cluster
         self.request = request
@@ -75,14 +74,7 @@ class DestinationTracer:
         self._destination = destination
         self._roster = roster
         self._names_rules = names_rules
-        self._new_check = partial(
-            ConnectionCheck,
-            cluster,
-            roster.endpoints,
-            cancel,
-            names_rules=names_rules,
-            traces_reply=traces_reply,
-        )
+        self._new_check = partial(ConnectionCheck, cluster, roster.endpoints, cancel, names_rules=names_rules)
         # The destination MAC address, or why there is none, by switch and gateway.
         self._macs: dict[tuple[str, str], str | NoDestinationMacError] = {}
         # Why the MAC address could not be looked up, by node and switch. Another node may still find it.
@@ -100,9 +92,7 @@ class DestinationTracer:
             example = run_check(self._trace_source, source.nic_to(self._destination.ips), backend, check)
         if isinstance(example, Crash) or crashes:
             return Example(Reach.undecided(source, CRASHED, crashes[0].title), self._destination), check
-        return replace(
-            example, reach=replace(example.reach, source=source), is_egress=_is_egress(check)
-        ), check
+        return replace(example, reach=replace(example.reach, source=source)), check
 
     def _trace_source(self, source: Endpoint, backend: str, check: ConnectionCheck) -> Example:
         try:
@@ -222,8 +212,3 @@ class DestinationTracer:
 
 def _blocking_object(check: ConnectionCheck) -> ObjectRef | None:
     return check.cause.cause if check.cause is not None else None
-
-
-def _is_egress(check: ConnectionCheck) -> bool:
-    outcome = check.last_lost.traced.outcome if check.last_lost is not None else None
-    return bool(outcome and outcome.decided and outcome.decided.name.startswith("ls_in"))

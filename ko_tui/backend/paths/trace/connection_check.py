@@ -61,14 +61,12 @@ class ConnectionCheck:
         cancel: Cancel | None = None,
         *,
         names_rules: bool = True,
-        traces_reply: bool = True,
         traces_arp: bool = True,
     ) -> None:
         self._cluster = cluster
         self._known = known
         self._cancel = cancel
         self.names_rules = names_rules
-        self.traces_reply = traces_reply
         self._traces_arp = traces_arp
         self.steps: list[Sequence[Step]] = []  # the tables visited, for each simulation
         self.gateways: list[GatewayPass] = []  # that the packets reached
@@ -101,7 +99,7 @@ class ConnectionCheck:
             self.gateways.append(gateway)
         if problem := self._why_not_delivered(result) or self._problem_behind_gateway(result):
             return problem
-        if gateway is not None or not self.traces_reply:
+        if gateway is not None:
             return None  # a reply through the gateway is not traced
         path = trace_return_path(self._cluster, result, known=self._known, run=self._simulate_reply)
         if self._traces_arp and (loss := self._why_unresolved(result, path)):

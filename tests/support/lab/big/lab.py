@@ -101,13 +101,13 @@ class BigOvn(Lab):
             s for s in topology.SUBNETS if s.vpc == DEFAULT_VPC and not s.localnet and s.name != "join"
         ]
         cluster.add_cluster(self.shape, overlay, switch["load_balancer"])
-        self._commit(cluster.operations())
+        self.commit(cluster.operations())
         bindings = self.select("sb", "Port_Binding", "_uuid", "logical_port")
         central.transact(self, 0, "sb", claims(self.shape, bindings))
         late.add_policy(self.shape.late_policy)
-        self._commit(late.operations())
+        self.commit(late.operations())
 
-    def _commit(self, operations: Iterable[Object]) -> None:
+    def commit(self, operations: Iterable[Object]) -> None:
         """Change the northbound database, wait for ovn-northd, and report the change as applied by all nodes."""
         raise_cfg = {"op": "mutate", "table": "NB_Global", "where": [], "mutations": [["nb_cfg", "+=", 1]]}
         central.transact(self, 0, "nb", [*operations, raise_cfg])
