@@ -33,7 +33,7 @@ ROUNDS = 3
 TRACES = {
     "pods": ("default/client", "10.16.0.13", "tcp", "8080"),
     "service": ("default/client", "web.default:80"),
-    "from_node": (f"node/{WORKER}", "svc/default/web", "tcp", "80"),  # through kube-proxy's chains
+    "from_node": (f"node/{WORKER}", "svc/default/web", "tcp", "80", "--backend=10.16.0.13"),
 }
 
 

@@ -46,7 +46,7 @@ class Node(Cluster):
 
     def __init__(self, printed: dict[str, str]) -> None:
         self.printed, self.cache = printed, TtlCache()
-        self.runner = SimpleNamespace(gather=lambda _reads: None)
+        self.runner = SimpleNamespace(gather=lambda _reads: None, reads_selectively=False)
 
     def ovs(self, node: str, **_: Any) -> PodRef:
         return PodRef("kube-system", node, "openvswitch")
