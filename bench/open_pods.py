@@ -30,7 +30,7 @@ GOALS = {"visible_24_lines": 0.25, "visible_48_lines": 0.25, "pod_deleted": 0.1,
 LIMIT = 900.0  # seconds
 WINDOW = 21.0  # seconds: two refreshes of the screen
 RESTARTS = 50
-_HAS_STATE = re.compile("[▷✔]|port is|blocks")
+_HAS_STATE = re.compile(r"▷ +▷ +▷| 10\.[\d.]+ +[·✔] (?!OK \d)")  # now, and in the baseline
 _IS_STALE = re.compile("checked .* ago")
 
 
@@ -65,7 +65,11 @@ class OpenPods:
             idle = _extra_cpu(terminal, lambda: None, 0.0) / WINDOW
             print(f"# {self._program.name}: an idle screen takes {idle:.3f} of a core")
             for _ in range(RUNS):
-                deleted.append(_extra_cpu(terminal, lambda: absence.enter_context(without_last_pod(self._lab, app)), idle))
+                deleted.append(
+                    _extra_cpu(
+                        terminal, lambda: absence.enter_context(without_last_pod(self._lab, app)), idle
+                    )
+                )
                 assert app.pods[-1].name not in terminal.text()
                 added.append(_extra_cpu(terminal, absence.close, idle))
                 assert app.pods[-1].name in terminal.text()
@@ -83,7 +87,8 @@ class OpenPods:
 def _is_current(terminal: Pty) -> bool:
     text = terminal.text()
     rows = [line for line in text.splitlines() if re.search(r" app\d-\w+-\w+ .* 10\.", line)]
-    return bool(rows) and all(map(_HAS_STATE.search, rows)) and not _IS_STALE.search(text)
+    has_policy = "⊘ db" in text or "/db blocks" in text
+    return has_policy and all(map(_HAS_STATE.search, rows)) and not _IS_STALE.search(text)
 
 
 def _extra_cpu(terminal: Pty, change: Callable[[], object], idle: float) -> float:
@@ -96,7 +101,9 @@ def _extra_cpu(terminal: Pty, change: Callable[[], object], idle: float) -> floa
 
 
 def measure(screen: OpenPods, size: int) -> dict[str, float]:
-    figures = {f"visible_{lines}_lines": min(screen.visible(lines) for _ in range(RUNS)) for lines in (24, 48)}
+    figures = {
+        f"visible_{lines}_lines": min(screen.visible(lines) for _ in range(RUNS)) for lines in (24, 48)
+    }
     return figures | screen.changes() if size == SIZES[0] else figures
 
 

@@ -35,13 +35,13 @@ def key_delays(terminal: Pty, while_shown: str) -> list[float]:
 
 def measure(lab: BigLab, terminal: Pty) -> None:
     policy = lab.shape.late_policy
-    blocks = f"{policy.name} blocks"
+    blocks = f"⊘ {policy.name}"
     terminal.wait("Status")
     terminal.press(b"2")
     terminal.wait(" items")
     terminal.press(f"/{policy.app.template_hash}\r".encode())
     terminal.wait(blocks, 5 * MINUTE)
-    keep_reading(terminal, 2.5 * MINUTE)  # the first pass, and the pause after it
+    keep_reading(terminal, MINUTE)  # for the other rows
     cpu = terminal.cpu()
     lab.server.store.delete(lab.server.catalogue.of("NetworkPolicy"), policy.namespace.name, policy.name)
     lab.cluster.nbctl("--wait=sb", "pg-del", dotted(f"{policy.name}.{policy.namespace.name}"))

@@ -95,10 +95,8 @@ class LineTable(WrappingView, Generic[T]):
         """Return the rows that the filter lets through, in order."""
         return [self.rows[i] for i in self.matching]
 
-    def rows_near_cursor(self) -> list[T]:
-        """Return the rows within one page of the cursor, which include all that are visible."""
-        page = self.size.height
-        indexes = self.matching[max(0, self.cursor - page) : self.cursor + page + 1]
+    def visible_rows(self) -> list[T]:
+        indexes = self.matching[self.visible_lines]
         return [self.rows[index] for index in indexes if index < len(self.rows)]
 
     def haystack(self) -> list[str]:

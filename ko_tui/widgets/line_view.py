@@ -212,6 +212,11 @@ class LineView(ScrollView, can_focus=True):
         """The number of visible lines."""
         return max(1, self.size.height - self.header_rows)
 
+    @property
+    def visible_lines(self) -> slice:
+        top = round(self.scroll_y)
+        return slice(top, top + self.page)
+
     def watch_cursor(self, old: int, new: int) -> None:
         for line in (old, new):
             self.refresh_lines(line + self.header_rows)

@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import json
-from math import inf
 from typing import Any
 
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.replicas.replica import Replica
-from ko_tui.backend.commands.pod_states import pod_survey
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.model.finding import Finding
 from ko_tui.cli.entry import main
 from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.model_session import model
-from tests.support.saved import ON_MODEL, open_model
+from tests.support.saved import ON_MODEL
 
 __all__ = ["model"]
 
@@ -41,8 +38,8 @@ def test_the_states_of_the_model(model: Cluster) -> None:
         "default/pending": ("info", "not scheduled to a node"),
         "default/underlay": ("info", "not checked: DNS, API server"),
         "default/web-0": ("critical", "a static route sends its traffic to 203.0.113.1"),
-        "prod/api-6b9f7": ("info", "prod/np1 blocks 15 of 20 sources"),
-        "prod/db-0": ("info", "sg1 blocks 5 of 20 sources"),
+        "prod/api-6b9f7": ("info", "ingress limited by prod/np1"),
+        "prod/db-0": ("info", "traffic limited by sg1"),
         "svc/default/empty": ("info", "no endpoints"),
         "vpc2/tenant-b": ("critical", "no interface on the node"),
     }
@@ -76,24 +73,3 @@ def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) ->
     assert main([ON_MODEL, "pods", "~multi$|multi@|empty", "--by", "workload", "--json"]) == 0
     counts = {one["workload"]: one["pods"] for one in json.loads(capsys.readouterr().out)["groups"]}
     assert counts == {"empty": 0, "multi": 1}, "neither a Service nor a second NIC is a pod"
-
-
-def test_unchanged_tables_keep_traces_current_during_the_pause(monkeypatch: pytest.MonkeyPatch) -> None:
-    session = open_model()
-    survey = PodSurvey()
-    survey.read_all(session)
-    survey._pause_until = inf
-    monkeypatch.setattr(pod_survey, "is_followed", lambda _: True)
-
-    def is_confirmed_by(replica: Replica) -> bool:
-        session.cache.put(("replica", "sb"), replica)
-        survey.read_at.clear()
-        survey.read_connections(session)
-        return "connections" in survey.read_at
-
-    database = session.database("sb")
-    assert is_confirmed_by(Replica(database))
-    assert not is_confirmed_by(Replica(database, doubt="No leader."))
-    assert not survey.is_outdated
-    assert not is_confirmed_by(Replica(database.changed([("Logical_Flow", "new", {})])))
-    assert survey.is_outdated

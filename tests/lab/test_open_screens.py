@@ -7,12 +7,12 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.paths.trace.plan import prepare_trace, preview_plan
 from ko_tui.backend.paths.trace.request import parse_line
 from tests.integration.source_lab import opened
 from tests.support.lab.running import RunningLab
+from tests.support.pod_states import read_states
 
 pytestmark = pytest.mark.lab
 Watched = tuple[Cluster, set[str]]

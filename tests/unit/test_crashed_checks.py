@@ -10,7 +10,6 @@ import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.access.source import RequestCancelledError
-from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.backend.commands.reach.query import ReachResult
 from ko_tui.backend.commands.status import collect
@@ -25,6 +24,7 @@ from ko_tui.render.status.problems import assess
 from ko_tui.util.crash_log import crash_log_path
 from tests.support.crash_check import recording_crashes
 from tests.support.odd_values.demo import EditableDemo, run
+from tests.support.pod_states import read_states
 
 pytestmark = pytest.mark.sweep
 
@@ -63,8 +63,8 @@ def keys(findings: list[Finding]) -> set[str]:
     [
         ("map", "network.gateways.routes._faulty_routes"),
         ("pods dhcp-pod", "network.gateways.routes._faulty_routes"),
-        ("pods dhcp-pod", "commands.pod_states.pod_survey.PolicyCheck"),
-        ("why default/client", "commands.why.pod_checks.PolicyCheck"),
+        ("pods dhcp-pod", "commands.pod_states.policy_check.PortAcls"),
+        ("why default/client", "commands.pod_states.policy_check.PortAcls"),
         ("why default/client", "commands.why.pod_checks.pod_subjects"),
         ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "paths.reach.tracer.plan_between"),

@@ -136,7 +136,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         super().__init__()
         self.inventory: Inventory | None = None
         self.states: dict[str, PodCells] = {}  # by endpoint key; shared with the columns and the filter
-        self.state_reader = StateReader(self, self._show_states, lambda: self.table.rows_near_cursor())
+        self.state_reader = StateReader(self, self._show_states, lambda: self.table.visible_rows())
         self.updates = InventoryUpdates(self, self._update_rows)
         self._filter = PodTableFilter(self, self.states, self._describe_rows)
         self._columns = ColumnCommands(self)

@@ -127,11 +127,10 @@ class PodTable(LiveTable["Endpoint"]):
         lines = {entry.key: line for line, entry in enumerate(self.entries)}
         return next((lines[entry.key] for entry in reversed(above) if entry.key in lines), 0)
 
-    def rows_near_cursor(self) -> list[Endpoint]:
+    def visible_rows(self) -> list[Endpoint]:
         if not self.by:
-            return super().rows_near_cursor()
-        near = self.entries[max(0, self.cursor - self.page) : self.cursor + self.page + 1]
-        return [entry for entry in near if not isinstance(entry, PodGroup)]
+            return super().visible_rows()
+        return [entry for entry in self.entries[self.visible_lines] if not isinstance(entry, PodGroup)]
 
     def action_shift(self, columns: int) -> None:
         """Select the next or the previous cell."""

@@ -14,7 +14,6 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import has_own_port
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.commands.pod_states.policy_check import PolicyCheck
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.reach.grid import grid_targets, reach_grid
@@ -38,8 +37,8 @@ Answers = Iterator[tuple[tuple[str, str], object]]
 """Each answer after its destination and source."""
 
 
-def _answers(cluster: Cluster, destinations: Sequence[str], step: int) -> Answers:
-    """Yield the answers of reach, of the grid, and of the policy check for every ``step``-th endpoint."""
+def _answers(cluster: Cluster, destinations: Sequence[str]) -> Answers:
+    """Yield the answers of reach and of the grid."""
     ends = list(filter(has_own_port, cluster.inventory().endpoints))
     tracer = Reachability(cluster)
     for words in (*destinations, *(f"{end.key} tcp 80" for end in ends)):
@@ -52,9 +51,6 @@ def _answers(cluster: Cluster, destinations: Sequence[str], step: int) -> Answer
         yield from _by_source(name, column.results)
         yield (name, "cells"), column.cells("namespace")
         yield (name, "reasons"), column.results.reasons()
-    policies = PolicyCheck(cluster, Reachability(cluster, reasons=False))
-    for end in ends[::step]:
-        yield (end.key, "blocked"), policies.blocked(end)
 
 
 def _by_source(destination: str, results: Iterable[Reach]) -> Answers:
@@ -70,7 +66,7 @@ def _by_source(destination: str, results: Iterable[Reach]) -> Answers:
         yield (destination, result.source.key), (*verdict, *backends)
 
 
-def check(snapshot: Path, destinations: Sequence[str], step: int = 1) -> None:
+def check(snapshot: Path, destinations: Sequence[str]) -> None:
     """Assert that sets give the same answers from fewer simulations."""
     answers = []
     packets = []
@@ -80,7 +76,7 @@ def check(snapshot: Path, destinations: Sequence[str], step: int = 1) -> None:
             patch.object(Simulator, "send", autospec=True, side_effect=Simulator.send) as send,
             closing(open_session(SessionOptions(snapshot=str(snapshot)))) as cluster,
         ):
-            answers.append(dict(_answers(cluster, destinations, step)))
+            answers.append(dict(_answers(cluster, destinations)))
         packets.append(send.call_count)
     shared, single = answers
     assert shared.keys() == single.keys()
@@ -102,7 +98,7 @@ def test_random_clusters(seed: int, count: int, tmp_path: Path) -> None:
     cluster = RandomPods(seed, count)
     cluster.save(path := tmp_path / "random.kosnap")
     not_in_grid = [words for words in cluster.destinations if "svc/" not in words or "backend=" in words]
-    check(path, not_in_grid, step=3)
+    check(path, not_in_grid)
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from ko_tui.backend.access.cluster.pods import ComponentNotFoundError, OvsNotRea
 from ko_tui.backend.access.progress import tracking
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
-from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey, read_states
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.owners import flow_objects
@@ -21,6 +21,7 @@ from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.render.endpoint import state_piece, state_rank
 from tests.support.changed_model import changed_model
+from tests.support.pod_states import read_states
 from tests.support.saved import ON_MODEL
 
 pytestmark = pytest.mark.sweep

@@ -13,11 +13,11 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Resource
 from ko_tui.backend.commands.map.query import NetworkMap
+from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
 from ko_tui.backend.commands.pod_states.port_states import EndpointChecks, endpoint_findings, port_states
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.commands.status.query import Status
-from ko_tui.backend.commands.why.pod_checks import trace_one_pod
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import find_endpoint
@@ -71,7 +71,7 @@ def test_a_policy_is_not_a_problem_of_its_pod(healthy: Cluster) -> None:
 def test_a_policy_does_not_hide_a_failed_read(healthy: Cluster) -> None:
     pod = find_endpoint(healthy, "prod/db-0", "")
     checks = EndpointChecks(CheckResult(unread={None: [UnreadError("timed out", is_error=True)]}))
-    traces = trace_one_pod(healthy, [pod], checks.result, None)
+    traces = FewEndpoints(healthy, [pod], healthy.inventory()).trace(checks, None)
     assert port_states([pod], checks, traces)[pod.key].severity is Severity.UNKNOWN
     assert [state.key for state in endpoint_findings(pod, checks, traces)] == [
         "connection.blocked",

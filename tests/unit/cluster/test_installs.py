@@ -13,7 +13,6 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
 from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.facts.controller import controller_flags, controller_release
@@ -23,6 +22,7 @@ from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_whole_path
 from tests.support.folders import FIXTURES
+from tests.support.pod_states import read_states
 
 FOLDER = FIXTURES / "real" / "installs"
 Clusters = dict[str, Cluster]

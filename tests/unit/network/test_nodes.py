@@ -9,7 +9,6 @@ import pytest
 
 from ko_tui.backend.access.source import Cancel, ExecResult, ExecTimeoutError, ForbiddenError
 from ko_tui.backend.commands.follow.prediction import predict_drop
-from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import check_all
@@ -29,6 +28,7 @@ from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE, log_errors, use_real_rules
 from tests.support.followed_paths import way
+from tests.support.pod_states import read_states
 from tests.support.problem_examples import subclasses_in_network
 from tests.unit.network.questions import (
     FROM_POD,

@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.pod_states.cells import with_age
-from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey, read_states
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
     EndpointTraces,
@@ -26,6 +26,7 @@ from ko_tui.render.endpoint import state_piece
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problems import assess
 from tests.support.model_session import model
+from tests.support.pod_states import read_states
 from tests.support.saved import open_model
 
 __all__ = ["model"]

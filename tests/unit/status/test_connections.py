@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import ENDPOINT_SLICES
-from ko_tui.backend.commands.pod_states.pod_survey import read_states
 from ko_tui.backend.commands.status import connection_cache as traced
 from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.commands.status.consequences import connection_findings, with_problems
@@ -34,6 +33,7 @@ from ko_tui.util.escaping import utc_time
 from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import row_differences
+from tests.support.pod_states import read_states
 from tests.support.recordings import FOLDER
 
 DNS_PODS = ("coredns-7d9c4-abcde.kube-system", "coredns-7d9c4-fghij.kube-system")

@@ -106,21 +106,34 @@ class _CellMaker:
             target: _traced_cells(traces.connections.check(target)) if traces.connections else {}
             for target in TARGET_NAMES
         }
-        self._marked = checks.problems.names | traces.names
+        self._marked = checks.problems.names
+        self._special_nodes = {*self._marked, *checks.unread_nodes, *checks.foreign_drops}
         self._shared: dict[Hashable, PodCells] = {}
 
     def shared(self, end: Endpoint, key: str, state: Finding) -> PodCells:
         if key in self._marked or end.lsp in self._marked or not has_own_port(end):
             return PodCells(state, self._cells(end, state))
+        own = self._traces.policies_of(end)
         likeness = (
-            (id(state), end.kind, end.phase, end.node, end.gateway),
+            (
+                state.key,
+                end.kind,
+                end.phase,
+                bool(end.vm),
+                end.switch,
+                end.gateway,
+                own.note and own.note.title,
+            ),
+            end.node in self._checks.unqueried_nodes,
+            end.node in self._special_nodes and end.node,
             (end.pod_key in self._checks.entered_pods, self._traces.is_done(end)),
-            *map(id, self._traces.policies_of(end).policies),
+            *[(policy.kind, policy.path) for policy in own.policies],
             *[id(cells.get(key)) for cells in self._traced.values()],
         )
-        if likeness not in self._shared:
-            self._shared[likeness] = PodCells(state, self._cells(end, state))
-        return self._shared[likeness]
+        row = self._shared.get(likeness)
+        if row is None:
+            row = self._shared[likeness] = PodCells(state, self._cells(end, state))
+        return row if row.state is state else PodCells(state, row.cells)
 
     def _cells(self, end: Endpoint, state: Finding) -> dict[str, Cell]:
         is_starting = end.phase == "Pending" and not self._checks.is_past

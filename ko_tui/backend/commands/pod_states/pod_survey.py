@@ -17,7 +17,7 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCanc
 from ko_tui.backend.commands.pod_states.cells import PodCells, pod_cells
 from ko_tui.backend.commands.pod_states.missing_steps import missing_steps
 from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
-from ko_tui.backend.commands.pod_states.policy_check import read_policies
+from ko_tui.backend.commands.pod_states.policy_check import PoliciesByPort, read_policies
 from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
     EndpointTraces,
@@ -28,6 +28,7 @@ from ko_tui.backend.commands.pod_states.prefetch import prefetch_for_pods
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import (
     PAUSE_FACTOR,
+    Traced,
     current_traces,
     last_connections,
 )
@@ -221,7 +222,7 @@ class PodSurvey:
         if connections is self._connections and _known_acls(cluster) is self._acls:
             return
         self.traces = EndpointTraces(connections, self.traces.policies, bool(doubts(cluster)))
-        policies = run_check(read_policies, cluster, filter(self._is_needed, traced.inputs.endpoints))
+        policies = run_check(self._current_policies, cluster, traced, traced.inputs.endpoints)
         if isinstance(policies, Crash):
             self._fail(crashes=[policies])
             return
@@ -231,6 +232,23 @@ class PodSurvey:
         self._pause_until = time.monotonic() + min(
             MAX_PAUSE, PAUSE_FACTOR * (time.thread_time() - cpu_before)
         )
+
+    def _current_policies(
+        self, cluster: Cluster, traced: Traced, endpoints: Sequence[Endpoint]
+    ) -> PoliciesByPort:
+        """Return the policies of all endpoints. With the same ACLs, they change only for pods that were traced."""
+        needed = list(filter(self._is_needed, endpoints))
+        if (
+            traced.earlier is None
+            or traced.earlier is not self._connections
+            or _known_acls(cluster) is not self._acls
+        ):
+            return read_policies(cluster, needed)
+        known = self.traces.policies
+        policies = {port: known[port] for nic in needed if (port := (nic.lsp, nic.uid)) in known}
+        if retraced := [nic for nic in needed if nic.key in traced.retraced]:
+            policies.update(read_policies(cluster, retraced))
+        return policies
 
 
 def _known_acls(cluster: Cluster) -> Table | None:

@@ -61,6 +61,8 @@ class Traced(Struct, frozen=True):
     unsettled: frozenset[str] = frozenset()  # the pods with a failure that is too new to be reported
     pause_until: float = 0.0  # for the traces of all pods
     is_outdated: bool = False  # a change awaits those
+    earlier: PodConnections | None = None  # from which they differ only for the ``retraced`` pods
+    retraced: Set[str] = frozenset()
 
 
 class _Traces(Struct):
@@ -196,7 +198,7 @@ def _current(
         connections = connections.updated(pods, PodConnections())
     elif last.inputs and last.inputs.problems == inputs.problems:
         return traced
-    return _with_connections(cluster, traced, connections)
+    return _with_connections(cluster, replace(traced, earlier=last.connections, retraced=pods), connections)
 
 
 def _path_problems(health: Health | None) -> list[Problem]:

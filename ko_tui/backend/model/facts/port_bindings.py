@@ -246,12 +246,27 @@ def port_bindings(
         origin = _read_table(cluster, max_age) if contents is None else contents.table(_ALL_PORTS.table)
         if (previous := cluster.cache.peek(_KEY)) is not None and previous.value.origin is origin:
             return cast("PortBindings", previous.value)
+        if (
+            cluster.live
+            and previous
+            and isinstance(origin, Table)
+            and isinstance(previous.value.origin, Table)
+        ):
+            return _updated(cluster, previous.value.ports, previous.value.origin, origin)
         rows = origin.rows(_COLUMNS) if isinstance(origin, Table) else origin
         newer_addresses = {} if cluster.live else _northbound_addresses(cluster)
         return PortBindings(_bindings(cluster, rows, newer_addresses), origin)
 
     cached_age = max_age if cluster.live else inf
     return cluster.cache.get(_KEY, fetch, max_age=cached_age if contents is None else 0.0).value
+
+
+def _updated(cluster: Cluster, earlier: Mapping[str, PortBinding], old: Table, new: Table) -> PortBindings:
+    """Return the ports of a table, given those of an older one. Only the rows that differ are decoded."""
+    ports = dict(earlier)
+    for row in old.without(new).rows(("logical_port",)):
+        ports.pop(row["logical_port"], None)
+    return PortBindings(ports | _bindings(cluster, new.without(old).rows(), {}), new)
 
 
 def _read_table(cluster: Cluster, max_age: float) -> Table | list[Row]:
@@ -294,7 +309,7 @@ def _with_migration(cluster: Cluster, row: Row) -> Row:
     options = row["options"]
     if not options or "," not in options.get("requested-chassis", ""):
         return row
-    full_rows = _rows_of_port(cluster, row["logical_port"], ())
+    full_rows = [row] if "additional_chassis" in row else _rows_of_port(cluster, row["logical_port"], ())
     additional = [chassis for full_row in full_rows for chassis in many(full_row.get("additional_chassis"))]
     is_activated = bool(additional and options.get("additional-chassis-activated"))
     is_blocked = additional and not is_activated and not many(row["chassis"])

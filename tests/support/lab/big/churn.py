@@ -22,11 +22,18 @@ def restart(lab: BigLab, pod: Pod) -> None:
 
 @contextmanager
 def without_last_pod(lab: BigLab, app: App) -> Iterator[None]:
-    """Delete a pod that no policy names, with its port and its place in the Service. Create it again afterwards."""
+    """Delete a pod that no policy selects, with all rows that name it. Create it again afterwards."""
     store, catalogue, pod = lab.server.store, lab.server.catalogue, app.pods[-1]
     items = [lab.get("Pod", pod.name, pod.namespace), lab.get("IP", pod.lsp)]
     slices, _ = store.all(catalogue.of("EndpointSlice"), app.namespace)
     served = next(entry.object for entry in slices if entry.object["metadata"]["name"].startswith(app.name))
+
+    find = ("--bare", "--columns=name", "find", "Address_Set", f"addresses{{>=}}{pod.ip}")
+    sets = lab.cluster.nbctl(*find).split()
+
+    def change_sets(verb: str) -> None:
+        for name in sets:
+            lab.cluster.nbctl(verb, "Address_Set", name, "addresses", pod.ip)
 
     def serve(count: int) -> None:
         backends = ",".join(f"{each.ip}:{POD_PORT}" for each in app.pods[:count])
@@ -42,12 +49,14 @@ def without_last_pod(lab: BigLab, app: App) -> Iterator[None]:
         lab.patch(item["kind"], metadata["name"], metadata.get("namespace", ""), _release)
         store.delete(catalogue.of(item["kind"]), metadata.get("namespace", ""), metadata["name"])
     lab.cluster.nbctl("lsp-del", pod.lsp)
+    change_sets("remove")
     try:
         yield
     finally:
         _add_port(lab, pod)
         for item in items:
             store.create(catalogue.of(item["kind"]), item)
+        change_sets("add")
         serve(len(app.pods))
 
 
@@ -58,7 +67,13 @@ def _release(item: Object) -> None:
 def _add_port(lab: BigLab, pod: Pod) -> None:
     ovn, switch = lab.cluster, pod.subnet.name
     assert isinstance(ovn, BigOvn)
-    words = ["--id=@port", "create", "Logical_Switch_Port", f"name={pod.lsp}", f'addresses="{pod.mac} {pod.ip}"']
+    words = [
+        "--id=@port",
+        "create",
+        "Logical_Switch_Port",
+        f"name={pod.lsp}",
+        f'addresses="{pod.mac} {pod.ip}"',
+    ]
     words += (f"external_ids:{pair}" for pair in (f"ls={switch}", f"pod={pod.key}", "vendor=kube-ovn"))
     words += ("--", "add", "Logical_Switch", switch, "ports", "@port")
     for group in (f"node.{pod.node.name}", f"{switch}.{pod.node.name}"):
@@ -66,4 +81,6 @@ def _add_port(lab: BigLab, pod: Pod) -> None:
     ovn.nbctl("--", *words)
     ovn.commit(())
     bindings = ovn.select("sb", "Port_Binding", "_uuid", "logical_port")
-    central.transact(ovn, 0, "sb", claims(lab.shape, (row for row in bindings if row["logical_port"] == pod.lsp)))
+    central.transact(
+        ovn, 0, "sb", claims(lab.shape, (row for row in bindings if row["logical_port"] == pod.lsp))
+    )

@@ -9,8 +9,8 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
 from ko_tui.backend.commands.what_if.writers import WRITERS
-from ko_tui.backend.commands.why.pod_checks import check_one_pod
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model import model, releases
 from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError
@@ -95,7 +95,7 @@ def test_fault_names_the_service(cluster: ChangedCluster, case: str, change: Cha
 def test_pod_depends_on_a_service_that_its_switch_lacks(cluster: ChangedCluster) -> None:
     detached(SWITCH, "ovn-default", OWN)(cluster)
     nics = [nic for nic in cluster.session.inventory().endpoints if nic.key == "default/client"]
-    findings = check_one_pod(cluster.session, nics).findings(nics[0])
+    findings = FewEndpoints(cluster.session, nics, cluster.session.inventory()).check().findings(nics[0])
     assert "drift.service" in {finding.key for finding in findings}
 
 

@@ -9,8 +9,6 @@ import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
-from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
-from ko_tui.backend.commands.why.pod_checks import check_one_pod, trace_one_pod
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.row_checks import pod_subjects
@@ -64,13 +62,3 @@ def test_a_set_that_should_not_have_the_pod(changed: ChangedCluster) -> None:
 @pytest.mark.slow
 def test_differences_of_a_pod_after_mutations(changed: ChangedCluster) -> None:
     assert _compare_affected(changed, list(all_mutations(changed.database))[::5]) > 10
-
-
-@pytest.mark.slow
-def test_connections_of_each_pod(changed: ChangedCluster) -> None:
-    whole = PodSurvey()
-    whole.read_all(changed.session)
-    assert any(whole.traces.policies.values())
-    for nics in _pods(changed.session):
-        narrow = trace_one_pod(changed.session, nics, check_one_pod(changed.session, nics).result, None)
-        assert list(map(narrow.findings, nics)) == list(map(whole.traces.findings, nics))

@@ -1,0 +1,20 @@
+"""The states of endpoints, in both ways in which they are read."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
+from ko_tui.backend.commands.pod_states.port_states import NetworkStates
+
+
+def surveyed(cluster: Cluster, only: Collection[str] | None = None) -> PodSurvey:
+    """Check the whole cluster, or ``only`` a few endpoints by themselves."""
+    survey = PodSurvey(only)
+    survey.read_all(cluster, None, cluster.inventory() if only else None)
+    return survey
+
+
+def read_states(cluster: Cluster, *, only: Collection[str] | None = None) -> NetworkStates:
+    return surveyed(cluster, only).states()
