@@ -5,7 +5,7 @@ from __future__ import annotations
 import codecs
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager, suppress
 from typing import TextIO
 
@@ -22,6 +22,8 @@ from ko_tui.query_loader import load_renderer
 from ko_tui.render.formats import structured_text
 from ko_tui.render.page import Page
 from ko_tui.util.escaping import visible
+
+MAX_EARLY = 8  # problems that are printed before the result
 
 
 class MessageFrontend(Frontend):
@@ -55,6 +57,7 @@ class TerminalFrontend(MessageFrontend):
         self._stderr = _ByteWriter(sys.stderr)
         self._printing = threading.Lock()
         self._reads_terminal = False  # a line of progress would then overwrite what the user types
+        self._early = _EarlyProblems()
 
     def tracking(self) -> AbstractContextManager[None]:
         """Return a context in which long work shows its progress. Between the parts of a stream, only steps do."""
@@ -64,7 +67,18 @@ class TerminalFrontend(MessageFrontend):
 
     def _show_progress(self, text: str) -> None:
         with suppress(OSError):  # the terminal may be gone
+            if text:
+                self._early.print_new()
             self.progress("" if self._reads_terminal else text and text + tr(" (ctrl+c stops)"))
+
+    @property
+    def shows_early(self) -> bool:
+        is_for_person = self.is_terminal and sys.stderr.isatty() and not self._query.prints_json
+        return is_for_person and not self._query.streams
+
+    def show_early(self, titles: Iterable[str]) -> None:
+        if self.shows_early:
+            self._early.add(titles)
 
     def confirm(self, effect: str, *, target: str, aliases: Sequence[str] = ()) -> None:
         given = target if self._yes and self._yes in aliases else self._yes
@@ -107,6 +121,8 @@ class TerminalFrontend(MessageFrontend):
     def show(self, value: object, *, json_indent: int | None = None, max_rows: int = 0) -> None:
         """Print a result or an item of a stream, in the format of ``-o`` or by the command's renderer."""
         self.progress()
+        if self._early.printed:
+            messages.detail("")
         with self._printing:
             if self._query.prints_json:
                 print(structured_text(value, self._query, json_indent=json_indent))
@@ -119,6 +135,29 @@ class TerminalFrontend(MessageFrontend):
                     max_rows=max_rows,
                 )
             sys.stdout.flush()
+
+
+class _EarlyProblems:
+    """The problems that precede a result. They are printed with the progress, so a quick command has none."""
+
+    def __init__(self) -> None:
+        self.printed = 0  # lines
+        self._titles: list[str] = []
+
+    def add(self, titles: Iterable[str]) -> None:
+        self._titles = list(dict.fromkeys((*self._titles, *titles)))
+
+    def print_new(self) -> None:
+        titles = self._titles
+        if not titles:
+            return
+        lines = [tr("Found so far (preliminary; the result names the causes):")]
+        lines += (f"  {title}" for title in titles[:MAX_EARLY])
+        if len(titles) > MAX_EARLY:
+            lines.append("  ...")
+        for line in lines[self.printed :]:
+            messages.detail(line)
+        self.printed = len(lines)
 
 
 class _ByteWriter:

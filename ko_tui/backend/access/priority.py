@@ -1,7 +1,7 @@
 """Let the work that the user is waiting for have the processor first.
 
 Python runs one thread at a time, so a check of the whole cluster halves the speed of a trace. While any work is in the
-:func:`foreground`, all other work pauses in ``progress.check_cancelled``, for as long as the process stays busy.
+:func:`foreground`, all other work pauses in :func:`yield_to_foreground`, for as long as the process stays busy.
 
 Paused work keeps its locks. That cannot deadlock: if the foreground waits, for a lock or for the network, the process
 is idle, and the paused work gets a turn.
@@ -39,7 +39,7 @@ def foreground(is_awaited: _Condition = lambda: True) -> Iterator[None]:
 
 
 def yield_to_foreground() -> None:
-    """Pause while other work is in the foreground and uses the processor."""
+    """Pause while other work is in the foreground and uses the processor. ``check_cancelled`` calls this."""
     global _turn_ends
     if not _running:
         return

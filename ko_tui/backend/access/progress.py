@@ -22,7 +22,7 @@ from typing import TypeVar
 
 from ko_tui.backend.access.priority import yield_to_foreground
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 
 T = TypeVar("T")
 
@@ -97,9 +97,11 @@ class _Work:
     def _text(self) -> str:
         now = time.monotonic()
         lasting = [step.text() for step in tuple(self.steps) if now - step.started >= TICK_SECONDS]
-        if lasting or not self._default:
-            return tr("; ").join(dict.fromkeys(lasting))
-        return tr(self._default, seconds=int(now - self._started))
+        text = tr("; ").join(dict.fromkeys(lasting))
+        if not self._default:
+            return text
+        template = N_("{seconds} s: {text}") if text else self._default
+        return tr(template, seconds=int(now - self._started), text=text)
 
 
 _work: ContextVar[_Work | None] = ContextVar("work", default=None)
@@ -112,6 +114,7 @@ def tracking(
     """Pass the progress of a block to ``show`` after ``delay`` seconds, and "" at its end.
 
     ``show`` runs in another thread. ``default`` is a template with ``{seconds}``, for the time outside of any step.
+    With it, steps have the seconds too, so that the text changes while one of them waits.
     """
     work = _Work(cancel, show, default, delay)
     token = _work.set(work)

@@ -164,6 +164,14 @@ class Frontend:
     def progress(self, text: str = "") -> None:
         """Replace the line of progress; "" removes it. A query reports through ``backend.access.progress`` instead."""
 
+    @property
+    def shows_early(self) -> bool:
+        """Whether :meth:`show_early` can have an effect."""
+        return False
+
+    def show_early(self, titles: Iterable[str]) -> None:
+        """Show the problems that were found so far, each once, if the result takes long."""
+
     def confirm(self, effect: str, *, target: str, aliases: Sequence[str] = ()) -> None:
         """Show the effect of a change, and have the user type ``target``. Raises NotConfirmed.
 

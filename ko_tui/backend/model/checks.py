@@ -7,10 +7,11 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from math import inf
+from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.backend.access.progress import check_cancelled, current_cancel
+from ko_tui.backend.access.progress import check_cancelled, counted, current_cancel
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.crashes import Crash, report_crashes, run_check
 from ko_tui.backend.model.finding import Severity
@@ -19,6 +20,7 @@ from ko_tui.backend.model.problem import Check, ObservedLoss, Problem, Subject
 from ko_tui.backend.model.settling import OVERDUE_DELAYS, WAITS, lasting
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_
 from ko_tui.util.clock import now
 from ko_tui.util.garbage import gc_paused
 
@@ -26,6 +28,7 @@ CONFIRMED_SECONDS = 30.0  # for which a difference that has lasted needs no seco
 SNAPSHOT_SECONDS = 10.0  # a subject that is younger may be missing in a part of a snapshot
 MAX_KEPT_NODES = 12  # whose earlier results one confirmation reads again
 
+_CHECKED = N_("{done:,} of {count:,} checks done")
 _Outcomes = dict[Hashable, bool | UnreadError]
 
 
@@ -91,6 +94,17 @@ def check_all(model: Model, *types: type[Subject]) -> CheckResult:
     return _judge(model, result)
 
 
+def check_at_once(
+    model: Model, types: Sequence[type[Subject]], single: Mapping[Check[Any], Iterable[Subject]]
+) -> CheckResult:
+    """Return the result for some types and for ``single`` checks, without the problems that need a second reading."""
+    first = _find_all(model, types)
+    for function, subjects in single.items():
+        _apply(model, function, iter(subjects), first)
+    first.problems = [problem for problem in first.problems if not problem.delay]
+    return _judge(model, first)
+
+
 def prefetch(model: Model, subjects: Iterable[Subject]) -> None:
     """Run the slow reads of subjects in parallel. The model keeps their results and errors."""
     if model.cluster.live:
@@ -119,6 +133,7 @@ def _find_all(model: Model, types: Sequence[type[Subject]], named: Iterable[Subj
     except UnreadError as error:  # the subjects so far are checked
         errors.append(error)
     for subject_type in types:
+        check_cancelled()
         try:
             crashes.append(run_check(lambda each: subjects.extend(each.all(model)), subject_type))
         except KoError as error:
@@ -141,7 +156,7 @@ def _find(model: Model, subjects: Iterable[Subject]) -> CheckResult:
     )
     result = CheckResult()
     with gc_paused():
-        parts = [model.shared(_check_group, group) for group in groups]
+        parts = [model.shared(_check_group, group) for group in counted(groups, _CHECKED)]
     for part in parts:
         result.problems += part.problems
         result.unread |= part.unread
@@ -150,13 +165,13 @@ def _find(model: Model, subjects: Iterable[Subject]) -> CheckResult:
 
 
 def _check_group(model: Model, subjects: Sequence[Subject]) -> CheckResult:
-    check_cancelled()
     result = CheckResult()
     try:
         members = [member for subject in subjects for member in subject.members(model)]
     except UnreadError as error:
         return CheckResult(unread={subjects[0]: [error.with_traceback(None)]})
     for function in members[0].checks():
+        check_cancelled()
         remaining = iter(members)
         while crash := run_check(_apply, model, function, remaining, result):
             result.crashes.append(crash)

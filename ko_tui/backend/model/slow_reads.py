@@ -11,8 +11,10 @@ from typing import NamedTuple
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.priority import yield_to_foreground
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.crashes import run_check
+from ko_tui.i18n import N_
 
 PARALLEL_LISTS = 8
 
@@ -31,7 +33,12 @@ def read_in_parallel(cluster: Cluster, reads: Iterable[SlowRead]) -> None:
         by_node.setdefault(read.node, []).append(partial(run_check, read.function))
     tasks = by_node.pop("", [])
     tasks += (partial(_read_node, cluster, node, functions) for node, functions in by_node.items())
-    list(map_parallel(tasks, lambda task: task()))
+    list(map_parallel(tasks, _run_task, progress=N_("{done:,} of {count:,} reads done")))
+
+
+def _run_task(task: Callable[[], object]) -> None:
+    yield_to_foreground()
+    task()
 
 
 def _read_node(cluster: Cluster, node: str, functions: Sequence[Callable[[], object]]) -> None:

@@ -54,7 +54,14 @@ class WorkerScreen(CompatScreen):
         self.tasks: dict[str, BackgroundTask] = {}  # by topic
         self.notices = Notices(self, self.show_text)
         self.caveats: Sequence[str] = ()  # the doubts and notes on the content, for the banner
+        self.is_in_front = True  # for threads, which must not read the stack of screens
         self._held: list[TaskMessage] = []
+
+    def on_screen_resume(self) -> None:
+        self.is_in_front = True
+
+    def on_screen_suspend(self) -> None:
+        self.is_in_front = False
 
     @property
     def ko(self) -> AppState:
@@ -99,7 +106,7 @@ class WorkerScreen(CompatScreen):
         An older task of the same topic is cancelled, and its result dropped.
 
         ``label`` names the activity in the title line. A task without a label is an optional extra: its error is
-        only passed to ``on_error``, and is not shown.
+        only passed to ``on_error``, and is not shown. One with a label has priority while its screen is in front.
         ``opens_screen`` delays the result while the prompt is open, or the rest of the typed line would reach the
         new screen as keys.
         ``cleans_up`` marks a task that undoes its changes when it is cancelled. It keeps reporting until it ends or
@@ -128,6 +135,7 @@ class WorkerScreen(CompatScreen):
         progress_delay: float,
     ) -> None:
         # The first paint must not wait for the backend.
+        from ko_tui.backend.access.priority import foreground
         from ko_tui.backend.access.progress import tracking
         from ko_tui.backend.model.crashes import collecting_crashes
 
@@ -138,8 +146,9 @@ class WorkerScreen(CompatScreen):
         holder.running.add(task)
         if task.stopping:  # cancelled before the thread started
             cancel.cancel()
+        priority = foreground(lambda: self.is_in_front) if task.label else nullcontext()
         try:
-            with tracking(cancel, show, delay=progress_delay), collecting_crashes() as crashes:
+            with priority, tracking(cancel, show, delay=progress_delay), collecting_crashes() as crashes:
                 outcome = task.outcome(lambda: _ask(holder.session(), task, function, cancel))
             self.post_message(outcome)
             if crashes and task.label and crashes[0].title not in (task.caveats or ()):

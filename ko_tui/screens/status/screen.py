@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
+    from ko_tui.render.status.model import StatusModel
     from ko_tui.render.status.problems import ListedProblem
     from ko_tui.screens.frame.links import ObjectLookup
 
@@ -101,8 +102,22 @@ class StatusScreen(OverviewScreen):
         self._changes = changes
         self._draw()
 
+    def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Overview:
+        """Return the overview. The first one is preceded by the control plane."""
+        from ko_tui.backend.commands.status.preview import preview_status
+        from ko_tui.render.status.preview import PreviewModel
+
+        if self.overview is None and (preview := preview_status(session)):
+            self.report_progress(cancel, PreviewModel(preview), latest=True)
+        return super().fetch(session, cancel, fresh=fresh)
+
+    def show_progress(self, progress: StatusModel) -> None:
+        self.board.show(progress)
+        self.update_title()
+
     def show_result(self, result: Overview) -> None:
         if self.overview is None:
+            self.board.model = None  # the preview
             self._show_first_hint()
         if self.overview is None or _problems(result) != _problems(self.overview):
             self._load_changes()  # a write has probably caused or ended one
@@ -148,11 +163,13 @@ class StatusScreen(OverviewScreen):
         model = self.board.model
         error = self.error_banner.error
         looks_old = error is not None or is_old(self.session, self.taken_at)
-        if model is None:
-            self.board.show_waiting(error.title if error is not None else CHECKING)
-        elif looks_old != model.is_old:
+        if model is not None and looks_old != model.is_old:
             model.is_old = looks_old
             self.board.show(model)
+        if self.overview is None and error is not None:
+            self.board.show_waiting(error.title)
+        elif model is None:
+            self.board.show_waiting(CHECKING)
 
     def activate_line(self) -> None:
         """Open the selected problem, drop or change, or what is behind a tile."""

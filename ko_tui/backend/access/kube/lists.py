@@ -9,8 +9,10 @@ from ko_tui.backend.access.kube.api_errors import GoneError, response_too_large
 from ko_tui.backend.access.kube.decoding import ListPage, read_page
 from ko_tui.backend.access.kube.urls import collection_path, selector_query
 from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.priority import yield_to_foreground
+from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, NotFoundError, Resource
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 
 PAGE_SIZE = 500
 MAX_RESTARTS = 2
@@ -41,7 +43,7 @@ def list_all(
         items: list[KubeObject] = []
         is_first_page = True
         try:
-            for page in _pages(client, resource, namespace, query, cancel):
+            for page in _with_progress(_pages(client, resource, namespace, query, cancel), resource):
                 is_first_page = False
                 if page.items:
                     items += () if only_pages else page.items
@@ -56,6 +58,20 @@ def list_all(
 
 def _ignore_page(_items: Sequence[KubeObject]) -> None:
     pass
+
+
+def _with_progress(
+    pages: Iterator[ListPage[KubeObject]], resource: Resource
+) -> Iterator[ListPage[KubeObject]]:
+    """Yield the pages. The step begins after the first, since many short lists are read at a time."""
+    page = next(pages)
+    yield page
+    with step(N_("{done:,} {plural} listed"), plural=resource.plural) as listed:
+        listed.done = len(page.items)
+        for page in pages:
+            listed.done += len(page.items)
+            yield page
+            yield_to_foreground()
 
 
 def _pages(

@@ -20,9 +20,10 @@ from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import ChassisHealth, Health, Timeline
 from ko_tui.backend.commands.status.pingers import PingCount
+from ko_tui.backend.commands.status.preview import preview_status
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import NOTES, Finding, Severity, is_consequence
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.row_subjects import UncomparedKind
 from ko_tui.backend.network.control_plane.central import NorthdHealth
@@ -140,9 +141,9 @@ class Status(Query[StatusResult], frozen=True):
         if self.watch:
             self._watch(cluster, cancel, frontend)
         failed = [item.key.line() for item in recorded_connections(cluster) if item.has_failed]
-        return replace(self._read(cluster, cancel), recorded_failures=failed)
+        return replace(self._read(cluster, cancel, frontend), recorded_failures=failed)
 
-    def _read(self, cluster: Cluster, cancel: Cancel) -> StatusResult:
+    def _read(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> StatusResult:
         scope = StatusScope(
             queried="all" if self.all_nodes else "some",
             inside_pods=None if self.watch else any_endpoint,
@@ -150,7 +151,10 @@ class Status(Query[StatusResult], frozen=True):
         )
         if self.shallow:
             scope = StatusScope(queried="none", is_watched=self.watch)
+        if frontend.shows_early and (preview := preview_status(cluster)):
+            frontend.show_early(_problem_titles(preview.health))
         health = collect_health(cluster, scope, cancel)
+        frontend.show_early(_problem_titles(health))
         health = with_connections(
             cluster,
             health,
@@ -166,7 +170,7 @@ class Status(Query[StatusResult], frozen=True):
         while not cancel.cancelled:
             try:
                 with cluster.question():
-                    frontend.update(self._read(cluster, cancel))
+                    frontend.update(self._read(cluster, cancel, frontend))
             except KoError as error:
                 message = tr(
                     "{name}: {text}", name=tr(error.title), text=f"{error.what} {error.next_step}".rstrip()
@@ -175,6 +179,15 @@ class Status(Query[StatusResult], frozen=True):
                 frontend.detail(f"{time.strftime('%H:%M:%S')}  {message}")
             cancel.wait(max(1.0, self.interval, cluster.busy_for))
         raise RequestCancelledError(tr("Stopped."))
+
+
+def _problem_titles(health: Health) -> list[str]:
+    """Return a line for each finding that is neither a note nor a consequence."""
+    return [
+        tr("{severity}: {finding}", severity=tr(finding.severity), finding=finding.title)
+        for finding in health.findings
+        if finding.severity not in NOTES and not is_consequence(finding)
+    ]
 
 
 def status_result(health: Health, *, saved_at: str = "", cluster_label: str = "") -> StatusResult:
