@@ -132,7 +132,7 @@ def _find_all(model: Model, types: Sequence[type[Subject]], named: Iterable[Subj
         subjects.extend(named)
     except UnreadError as error:  # the subjects so far are checked
         errors.append(error)
-    for subject_type in types:
+    for subject_type in counted(types, N_("Reading the objects")):
         check_cancelled()
         try:
             crashes.append(run_check(lambda each: subjects.extend(each.all(model)), subject_type))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import threading
 import time
 from pathlib import Path
 from typing import Any
@@ -10,10 +11,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access import priority
 from ko_tui.backend.access.source import ApiUnavailableError
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.commands.status.overview import Overview
+from ko_tui.backend.commands.status.preview import StatusPreview
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Finding, Severity
@@ -204,6 +207,32 @@ async def test_findings_are_walked_found_and_the_looking_paused(running: Running
         await driven.sees("paused")
         await driven.command("pause")
         await driven.until(lambda: "paused" not in driven.text().splitlines()[1])
+
+
+async def test_the_control_plane_comes_first_and_a_hidden_check_loses_its_priority(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    may_end = threading.Event()
+    has_priority = []
+
+    def check_slowly(session: Any, *, cancel: Any) -> Health:
+        has_priority.append(priority._own.get())
+        may_end.wait(60)
+        return health()
+
+    preview = StatusPreview(health(findings=1), 3, 2)
+    monkeypatch.setattr("ko_tui.backend.commands.status.preview.preview_status", lambda _: preview)
+    monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", check_slowly)
+    async with running((80, 24), open_session=Looked().open) as driven:
+        driven.app.screen.navigator.begin_visit("status", "")
+        shown = await driven.sees("UNKNOWN", "Partial result", "NB 3/3", "2/3 ready", "number 0")
+        assert "✔" not in shown and "No problems" not in shown
+        await driven.until(lambda: has_priority and has_priority[0]())
+        driven.app.screen.show_text("other", "text")
+        await driven.until(lambda: not has_priority[0]())
+        await driven.app.pop_screen()
+        may_end.set()
+        assert "number 0" not in await driven.sees("✔ NB 3/3", "Dropping now")
 
 
 async def test_a_snapshot_cannot_be_paused(running: Running) -> None:
