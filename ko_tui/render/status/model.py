@@ -56,19 +56,22 @@ class StatusModel:
 
     def heights(self, width: int, height: int, selected: int) -> Heights:
         """Return the rows of each part, for problems of this ``width``."""
+        full = self._full_heights()
+        entries = self.entries
+        required = len(problem_list.whole_entry(entries[selected], width)) if entries else 1
+        return share_heights(height, full, problem_list.wanted_height(entries, width, height), required)
+
+    def _full_heights(self) -> Heights:
         is_present = self.assessment.overview.health is not None
         observed = sum(span.until - span.since for span in self.observations.spans)
         min_drops = 1 if self.assessment.overview.drops.age is None else 2  # live ones come and go
-        full = Heights(
+        return Heights(
             banner=LARGE_HEIGHT if is_present else 0,
             tiles=TILE_ROWS if is_present else 1,
             drops=min(MAX_ROWS, max(min_drops, len(self.drops))) if is_present else 0,
             changes=min(MAX_ROWS, max(1, len(self.listed_changes))),
             timeline=last_hour.LANES if observed >= MIN_OBSERVED else 1,
         )
-        entries = self.entries
-        required = len(problem_list.whole_entry(entries[selected], width)) if entries else 1
-        return share_heights(height, full, problem_list.wanted_height(entries, width, height), required)
 
     def drop_rows(self, width: int) -> list[Line]:
         """Return a row for each of the ``drops``."""

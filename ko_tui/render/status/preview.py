@@ -23,8 +23,8 @@ class PreviewModel(StatusModel):
         self.assessment = Assessment(overview, list(map(ListedProblem, preview.health.findings)))
         self._preview = preview
 
-    def heights(self, width: int, height: int, selected: int) -> Heights:
-        return super().heights(width, height, selected)._replace(drops=0, changes=0, timeline=0)
+    def _full_heights(self) -> Heights:
+        return super()._full_heights()._replace(drops=0, changes=0, timeline=0)
 
     def headline(self) -> Headline:
         return Headline("unknown", tr("Partial result: only the control plane is checked so far"))

@@ -221,6 +221,7 @@ async def test_the_control_plane_comes_first_and_a_hidden_check_loses_its_priori
         return health()
 
     preview = StatusPreview(health(findings=1), 3, 2)
+    preview.health.findings[0] = replace(preview.health.findings[0], next_step="long advice " * 38)
     monkeypatch.setattr("ko_tui.backend.commands.status.preview.preview_status", lambda _: preview)
     monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", check_slowly)
     async with running((80, 24), open_session=Looked().open) as driven:

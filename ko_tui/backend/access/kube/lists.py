@@ -67,9 +67,9 @@ def _with_progress(
     page = next(pages)
     yield page
     with step(N_("{done:,} {plural} listed"), plural=resource.plural) as listed:
-        listed.done = len(page.items)
+        listed.done = len(page.items or ())
         for page in pages:
-            listed.done += len(page.items)
+            listed.done += len(page.items or ())
             yield page
             yield_to_foreground()
 
