@@ -80,7 +80,7 @@ NODE = (
     "ipvsadm -Sn",
     "ss -Hlntu",
     shlex.join((*LIST_NFT_TABLES, "filter,nat")),
-    shlex.join((*LIST_NAT_CHAINS, "2", "common")),
+    shlex.join((*LIST_NAT_CHAINS, "iptables-nft", "common")),
     "iptables-nft -v -S -t filter",
     "tc -s filter show dev ovn0",
     "cat /proc/sys/net/ipv4/conf/all/src_valid_mark",

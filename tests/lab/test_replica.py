@@ -109,7 +109,10 @@ def test_one_download_from_a_follower_and_then_only_what_is_new(lab: RunningLab)
     with program(lab) as first:
         assert not first.has_database("nb")
         database = first.database("nb")
-        assert first.sent() == {"cluster/status": 2, "gzip": 1}
+        assert first.sent() == {
+            "cluster/status": 3,
+            "gzip": 1,
+        }  # one exec probes both servers of the follower
         assert first.copied_member("nb") != lab.cluster.leader("nb")
         assert first.rows("nb", "Logical_Switch").value and not first.sent()
         assert first.database("nb", max_age=0.0) is database
@@ -306,7 +309,7 @@ def test_no_cache_and_strict_mode_write_no_file(
 ) -> None:
     with program(lab, **options) as run:
         assert run.database("nb") is run.database("nb", max_age=0.0)
-        assert run.sent() == {"cluster/status": 3, kind: 1}
+        assert run.sent() == {"cluster/status": 3 + (kind == "gzip"), kind: 1}
         write_mark(lab, kind)
         assert run.mark() == kind
     assert not (cache_home / "ko-tui" / "databases").exists()
@@ -341,7 +344,7 @@ def test_small_queries_take_one_exec_and_equal_the_tool_and_the_copy(lab: Runnin
         queried = run.select(QUERIES)
         [exec_] = (command for command in run.runs if "query" in command.argv)
         assert run.member(exec_.pod) != lab.cluster.leader("nb")
-        assert run.sent() == {"cluster/status": 2, "query": 1}
+        assert run.sent() == {"cluster/status": 3, "query": 1}
         with pytest.raises(QueryFailedError):
             run.rows("nb", "No_Such_Table", ("name",))
         run.database("nb")

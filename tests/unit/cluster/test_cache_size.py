@@ -45,9 +45,17 @@ def test_the_output_of_a_deleted_pod_is_dropped_after_the_next_query_of_its_node
         assert [node for node, output in outputs.items() if output()] == ["waiting"]
 
 
-def test_only_the_last_iptables_rules_of_a_node_are_held(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("is_selective", "output"),
+    [(False, "*nat\n:OUTPUT ACCEPT [{}:0]\nCOMMIT\n"), (True, "-P OUTPUT ACCEPT -c {} 0\n\n\n")],
+)
+def test_only_the_last_iptables_rules_of_a_node_are_held(
+    monkeypatch: pytest.MonkeyPatch, is_selective: bool, output: str
+) -> None:
+    monkeypatch.setattr(Stack, "is_selective", is_selective)
+
     def read_table(node: str, packets: int) -> weakref.ref[Table]:
-        text = f"*nat\n:OUTPUT ACCEPT [{packets}:0]\nCOMMIT\n"
+        text = output.format(packets)
         monkeypatch.setattr(Stack, "run", lambda _, *argv: CommandRun(argv, PodRef("", ""), text))
         return weakref.ref(Stack(Model(None), node, "", 4).tables("nat")[0])
 

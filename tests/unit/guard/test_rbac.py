@@ -125,11 +125,11 @@ def test_no_other_batch_is_admitted() -> None:
 
 @pytest.mark.parametrize("start", ["", "OUTPUT", "KUBE-SVC-A", f"KUBE-SVC-{'A' * 17}", "common x"])
 def test_only_the_chain_of_a_service_can_be_named(start: str) -> None:
-    argv = (*LIST_NAT_CHAINS, "2", start)
+    argv = (*LIST_NAT_CHAINS, "iptables-nft", start)
     assert not matched(argv) and not check_argv(argv).allowed
 
 
-@pytest.mark.parametrize("read", [(*LIST_NFT_TABLES, "nat"), (*LIST_NAT_CHAINS, "2", "common")])
+@pytest.mark.parametrize("read", [(*LIST_NFT_TABLES, "nat"), (*LIST_NAT_CHAINS, "iptables-nft", "common")])
 def test_the_longest_batch_is_within_the_cost_limit(read: tuple[str, ...]) -> None:
     """A match costs a tenth of the text's length times a quarter of the expression's. The limit is a million."""
     commands: list[tuple[str, ...]] = []

@@ -129,7 +129,7 @@ LIST_NFT_TABLES = (
     'for ip in (2, 10) for name in sys.argv[1].split(",")]',
 )
 # This lists a part of the table nat, where kube-proxy has a chain for each Service and endpoint. Its arguments are the
-# family (2 or 10) and a start. COMMON_CHAINS lists all other chains, by NFT_MSG_GETCHAIN (4), or the whole table if
+# program and a start. COMMON_CHAINS lists all other chains, by NFT_MSG_GETCHAIN (4), or the whole table if
 # that takes less time. The chain of a Service lists itself and those below it, up to 500. A name reaches iptables only
 # as the value of an option. Two lines follow: the expressions as above, and the prefixes of the omitted chains.
 SERVICE_CHAIN = "KUBE-(?:SVC|SVL|SEP|EXT|XLB|FW)-[A-Z0-9]{16}"
@@ -138,7 +138,7 @@ LIST_NAT_CHAINS = (
     "python3",
     "-ISc",
     "import _socket, re, struct, subprocess, sys; s = _socket.socket(16, 3, 12); s.setblocking(0); "
-    'f = open(s.fileno(), "rb", 0); ip = int(sys.argv[1]); start = sys.argv[2].encode(); '
+    'f = open(s.fileno(), "rb", 0); ip = 10 if "6" in sys.argv[1] else 2; start = sys.argv[2].encode(); '
     f'service = re.compile(b"{SERVICE_CHAIN}"); '
     'dump = lambda kind, c: s.send(struct.pack("IHH8xB3xHH4sHH256s", size := 288 if c else 28, '
     '2560 + kind, 769, ip, 8, 1, b"nat", 260, 2, c)[:size]) and b"".join(iter(lambda: f.read(65536), None)); '
@@ -146,7 +146,7 @@ LIST_NAT_CHAINS = (
     r're.findall(rb"(?s)\x01\0nat\0(?:\x0c\0\x02\0.{8})?..\x03\0([^\0]+)", dump(4, b"")) or []; '
     "todo = [c for c in names if not service.fullmatch(c)]; "
     'todo = service.findall(start) or len(todo) * 20 < len(names) and todo or [b""]; '
-    'out = [(text := subprocess.check_output(["ip" + "6" * (ip > 2) + "tables-nft", "-t", "nat", "-v", '
+    'out = [(text := subprocess.check_output([sys.argv[1], "-t", "nat", "-v", '
     'b"--list-rules" + (c and b"=" + c)]), '
     'service.fullmatch(c) and todo.extend({*re.findall(b"-[jg] (%s)" % service.pattern, text)} - {*todo}), '
     "len(todo) > 500 and sys.exit(1))[0] for c in todo]; "
@@ -185,7 +185,9 @@ def _read_fixed(words: str | list[str], **flags: bool) -> FixedCommand:
 
 
 _LIST_NFT_TABLES = FixedCommand((*map(literal, LIST_NFT_TABLES), "[a-z,]{3,30}"), in_pods=True)
-_LIST_NAT_CHAINS = FixedCommand((*map(literal, LIST_NAT_CHAINS), "2|10", f"{COMMON_CHAINS}|{SERVICE_CHAIN}"))
+_LIST_NAT_CHAINS = FixedCommand(
+    (*map(literal, LIST_NAT_CHAINS), "ip6?tables-nft", f"{COMMON_CHAINS}|{SERVICE_CHAIN}")
+)
 _DROPPING = FixedCommand((*map(literal, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}"))
 FIXED = (
     FixedCommand(NFT_LISTING, in_pods=True),

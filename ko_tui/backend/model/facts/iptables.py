@@ -58,7 +58,7 @@ def list_iptables(run: Run, family: int, table: str) -> str:
 
 def list_nat_chains(run: Run, family: int, start: str) -> CommandRun | None:
     """Return a run of the script LIST_NAT_CHAINS; None if the whole table has to be read. Raises KoError."""
-    return _run_if_possible(run, *LIST_NAT_CHAINS, "10" if family == 6 else "2", start)
+    return _run_if_possible(run, *LIST_NAT_CHAINS, f"{family_name(family)}tables-nft", start)
 
 
 def parse_nat_chains(text: str, family: int) -> Table | None:
