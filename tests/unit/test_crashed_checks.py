@@ -62,10 +62,10 @@ def keys(findings: list[Finding]) -> set[str]:
     ("command", "function"),
     [
         ("map", "network.gateways.routes._faulty_routes"),
-        ("pods dhcp-pod", "network.gateways.routes._faulty_routes"),
+        ("pods dhcp-pod", "network.ports.inside.may_enter"),
         ("pods dhcp-pod", "commands.pod_states.policy_check.PortAcls"),
         ("why default/client", "commands.pod_states.policy_check.PortAcls"),
-        ("why default/client", "commands.why.pod_checks.pod_subjects"),
+        ("why default/client", "commands.pod_states.pod_checks.pod_subjects"),
         ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "paths.reach.tracer.plan_between"),
         (PING, "paths.diagnosis.details.policy_difference"),

@@ -113,7 +113,7 @@ class StateReader:
             if part in stages:
                 stages[part](session, cancel, lambda: self._screen.report_progress(cancel, survey.cells()))
                 return
-            with foreground(), suppress(KoError):  # the other parts report it
+            with foreground(lambda: self._screen.is_in_front), suppress(KoError):  # the other parts report it
                 if rows.read(visible, cancel):
                     self._screen.report_progress(cancel, None)
 

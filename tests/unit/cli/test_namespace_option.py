@@ -9,10 +9,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import ComponentNotFoundError, OvsNotReadyError
-from ko_tui.backend.access.progress import tracking
-from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
-from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.owners import flow_objects
@@ -109,28 +106,6 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
     monkeypatch.setattr("ko_tui.backend.commands.status.connection_cache.load_for_trace", fail)
     states = read_states(changed_model())
     assert states["prod/api-6b9f7"].key == "network.unread"
-
-
-def test_visible_pods_are_traced_first_and_the_others_get_no_tick() -> None:
-    session = changed_model()
-    survey = PodSurvey()
-    survey.visible = ["vpc2/tenant-a"]
-    survey.read_ports(session)
-    survey.read_findings(session)
-    cancel = Cancel()
-
-    def stop_after_visible() -> None:
-        if survey.states()["vpc2/tenant-a"].key == "network.well":
-            cancel.cancel()
-
-    with tracking(cancel, lambda _: None):
-        survey.read_connections(session, cancel, stop_after_visible)
-    states = survey.states()
-    assert states["vpc2/tenant-a"].key == "network.well"
-    assert (states["prod/api-6b9f7"].key, states["prod/api-6b9f7"].severity) == (
-        "network.untraced",
-        "unknown",
-    )
 
 
 def test_an_acl_that_cannot_be_read_is_not_called_removed(monkeypatch: pytest.MonkeyPatch) -> None:

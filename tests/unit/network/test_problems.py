@@ -25,6 +25,7 @@ from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words
 from tests.support.changed_rows import ChangedCluster
+from tests.support.pod_states import summary, surveyed
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
 from tests.support.read_failures import ReadFailures, hiding_reads
 from tests.unit.network.questions import check_everything, make
@@ -90,6 +91,21 @@ def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
         (result,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
         assert result.key == key
         assert not result.reached
+
+
+@pytest.mark.sample(every=60)
+@each_example
+@pytest.mark.sweep
+def test_an_endpoint_alone_has_the_state_that_it_has_among_all(
+    cluster: ChangedCluster, example: Example
+) -> None:
+    example.change(cluster)
+    whole = surveyed(cluster.session).cells()
+    one_of_each_state = {
+        (row.state.key, bool(row.cells), key.startswith("node/")): key for key, row in whole.items()
+    }
+    for key in one_of_each_state.values():
+        assert summary(surveyed(cluster.session, {key}).cells().get(key)) == summary(whole[key]), key
 
 
 def examples_of(*packages: str) -> pytest.MarkDecorator:

@@ -87,7 +87,8 @@ def test_what_was_not_checked_has_no_good_result(model: Cluster) -> None:
 
 def test_a_policy_is_named_even_if_it_blocks_no_source(model: Cluster) -> None:
     survey = surveyed(model, "prod/api-6b9f7")
-    survey.traces = replace(survey.traces, policies=dict.fromkeys(survey.traces.policies))
+    policies = {port: replace(own, note=None) for port, own in survey.traces.policies.items()}
+    survey.traces = replace(survey.traces, policies=policies)
     cell = survey.cells()["prod/api-6b9f7"].cells["policy"]
     assert [policy.path for policy in cell.policies] == ["prod/np1"]
 

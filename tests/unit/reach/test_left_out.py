@@ -15,7 +15,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.backend.commands.fix.repairs import FixResult
-from ko_tui.backend.commands.pod_states import pod_survey
+from ko_tui.backend.commands.pod_states import pod_checks
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Query, Result
 from ko_tui.backend.commands.reach.query import ReachQuery
@@ -178,12 +178,14 @@ def test_reach_reports_a_failed_comparison(
 
 
 def test_cancelled_pods_are_not_called_unreadable(model: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    def interrupt(_cluster: Cluster, _scope: object, cancel: Cancel) -> None:
+    cancel = Cancel()
+
+    def interrupt(*_: object) -> None:
         cancel.cancel()
         raise RequestCancelledError("Stopped.")
 
-    monkeypatch.setattr(pod_survey, "collect_health", interrupt)
-    assert keys(Pods("~^default/client$").run(model)) == {"network.cancelled"}
+    monkeypatch.setattr(pod_checks, "check_subjects", interrupt)
+    assert keys(Pods("~^default/client$").run(model, cancel)) == {"network.cancelled"}
 
 
 def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:

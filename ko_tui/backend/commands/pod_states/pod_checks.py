@@ -13,12 +13,13 @@ from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, NODE_PORT, End
 from ko_tui.backend.access.cluster.inventory import Inventory, describe_incomplete
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.policy_check import read_policies
 from ko_tui.backend.commands.pod_states.port_states import EndpointChecks, EndpointTraces
 from ko_tui.backend.commands.status.connection_cache import limit_to_faults
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_problems
+from ko_tui.backend.commands.status.model import PORTS
 from ko_tui.backend.commands.status.schedule import MAX_NODES
 from ko_tui.backend.commands.status.suspects import suspect_nodes
 from ko_tui.backend.commands.status.tracing import target_backends, trace_few
@@ -67,7 +68,14 @@ class FewEndpoints:
         self._enters_pods = enters_pods
 
     def check(self) -> EndpointChecks:
-        """Check the endpoints, what they depend on, and the servers of their connections."""
+        """Check the endpoints, what they depend on, and their servers. An error or a crash leaves them unknown."""
+        try:
+            checks = run_check(self._check)
+        except KoError as error:
+            return EndpointChecks(as_unread(CheckResult(), error.what))
+        return EndpointChecks(CheckResult(crashes=[checks])) if isinstance(checks, Crash) else checks
+
+    def _check(self) -> EndpointChecks:
         cluster = self._cluster
         servers = target_backends(cluster, self._inventory.endpoints)
         with closing(Model(cluster, is_narrow=True, budget=Budget() if cluster.live else None)) as model:
@@ -123,8 +131,6 @@ class FewEndpoints:
             connections = trace_few(cluster, self._selected, self._inventory.endpoints, limit, cancel)
             connections = with_problems(connections, self._with_blamed(checks.result, connections))
             policies = read_policies(cluster, self._selected)
-        except (RequestCancelledError, ExecCancelledError):
-            return EndpointTraces(is_stopped=True)
         except KoError as error:
             return EndpointTraces(replace(connections, not_checked=error.what))
         if not self._inventory.complete:
@@ -169,3 +175,8 @@ def _gateway_subjects(model: Model, nic: Endpoint) -> Iterator[Subject]:
                     yield NodeSubject.named(node)
     except UnreadError:  # its checks report it
         yield router
+
+
+def as_unread(result: CheckResult, reason: str) -> CheckResult:
+    """Return a result in which any port may have further problems."""
+    return replace(result, unread=result.unread | {None: [UnreadError(reason, is_error=True, source=PORTS)]})

@@ -16,7 +16,7 @@ from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.commands.pod_states.cells import PodCells, pod_cells
 from ko_tui.backend.commands.pod_states.missing_steps import missing_steps
-from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
+from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints, as_unread
 from ko_tui.backend.commands.pod_states.policy_check import PoliciesByPort, read_policies
 from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
@@ -44,7 +44,6 @@ from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.ports import BINDINGS
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, any_endpoint
@@ -167,7 +166,7 @@ class PodSurvey:
             health = self._read_health(cluster, cancel)
         except KoError as error:
             if self.health is None:
-                self.checks = EndpointChecks(_as_unread(self.checks.result, error.what))
+                self.checks = EndpointChecks(as_unread(self.checks.result, error.what))
                 on_change()
             return
         self.read_at["findings"] = health.taken_at
@@ -259,13 +258,9 @@ def _known_acls(cluster: Cluster) -> Table | None:
 def _checks_of(health: Health, *, is_saved: bool) -> EndpointChecks:
     result = replace(health.checked, crashes=health.crashes)
     return EndpointChecks(
-        _as_unread(result, health.unread[PORTS]) if PORTS in health.unread else result,
+        as_unread(result, health.unread[PORTS]) if PORTS in health.unread else result,
         health.namespace,
         {chassis.node for chassis in health.chassis if not chassis.was_queried},
         health.entered_pods,
         is_saved=is_saved,
     )
-
-
-def _as_unread(result: CheckResult, reason: str) -> CheckResult:
-    return replace(result, unread=result.unread | {None: [UnreadError(reason, is_error=True, source=PORTS)]})

@@ -9,6 +9,7 @@ from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.progress import raise_if_cancelled
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.cells import PodCells, pod_cells
 from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
@@ -83,4 +84,6 @@ class VisibleRows:
         checks = self._survey.checks
         if checks.is_preliminary:
             checks = few.check()
-        return _Page(endpoints, checks, few.trace(checks, cancel), now())
+        traces = few.trace(checks, cancel)
+        raise_if_cancelled(cancel)
+        return _Page(endpoints, checks, traces, now())

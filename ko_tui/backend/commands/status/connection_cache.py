@@ -19,7 +19,7 @@ from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_problems
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.suspects import faulty_nodes
-from ko_tui.backend.commands.status.trace_inputs import TraceInputs, affected_pods
+from ko_tui.backend.commands.status.trace_inputs import TraceInputs, affected_pods, served_backends
 from ko_tui.backend.commands.status.tracing import MAX_FEW, trace_connections, trace_few
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
@@ -45,6 +45,9 @@ from ko_tui.util.clock import now
 
 PAUSE_FACTOR = 9  # after tracing, wait this many times its CPU time, so that it takes a tenth of a core
 FREE_SECONDS = 1.0  # of CPU time, after which no pause is needed: refreshes are further apart
+MAX_SECONDS = (
+    600.0  # after which any change traces all pods: learned addresses, for example, are not compared
+)
 STRICT_SECONDS = 60.0  # between traces in strict mode, where each change means a download
 
 
@@ -59,6 +62,7 @@ class Traced(Struct, frozen=True):
     inputs: TraceInputs | None = None
     unexplained: PodConnections | None = None
     unsettled: frozenset[str] = frozenset()  # the pods with a failure that is too new to be reported
+    all_traced_at: float = 0.0
     pause_until: float = 0.0  # for the traces of all pods
     is_outdated: bool = False  # a change awaits those
     earlier: PodConnections | None = None  # from which they differ only for the ``retraced`` pods
@@ -177,13 +181,20 @@ def _current(
     if last.inputs and not last.inputs.has_tables_of(replica.value.database):
         cluster.forget_inventory()  # a port with new addresses must not be traced with the old ones
     endpoints = cluster.inventory(cancel=cancel).endpoints
-    inputs = TraceInputs(replica.value.database, endpoints, _path_problems(health))
+    inputs = TraceInputs(
+        replica.value.database, endpoints, _path_problems(health), served_backends(cluster, endpoints)
+    )
     pods = _few_affected(cluster, last, inputs)
     if pods is None and now() < last.pause_until:
         return replace(last, is_outdated=True)
     pause_until = now() + STRICT_SECONDS if cluster.options.mode == STRICT else last.pause_until
     traced = Traced(
-        last.connections, now() - replica.value.delay, inputs, last.unexplained, pause_until=pause_until
+        last.connections,
+        now() - replica.value.delay,
+        inputs,
+        last.unexplained,
+        all_traced_at=last.all_traced_at,
+        pause_until=pause_until,
     )
     nodes = _node_limit(cluster, health)
     if pods is None or last.unexplained is None:
@@ -214,7 +225,8 @@ def _few_affected(cluster: Cluster, last: Traced, inputs: TraceInputs) -> Set[st
     if last.inputs is None or last.unexplained is None or doubts(cluster):
         return None
     pods = read_or(None, affected_pods, cluster, last.inputs, inputs)
-    if pods is None:
+    is_due = last.all_traced_at < cluster.refreshed_at or (pods and now() - last.all_traced_at > MAX_SECONDS)
+    if pods is None or (is_due and now() >= last.pause_until):
         return None
     if pods:  # a failed read may work now
         pods.update(pod for check in last.unexplained.checks for pod in check.unread_pods)
@@ -231,7 +243,7 @@ def _with_all_traced(
     traced = _with_connections(cluster, traced, trace_connections(cluster, tracer, is_source))
     seconds = time.thread_time() - cpu_before
     pause = PAUSE_FACTOR * seconds if seconds > FREE_SECONDS else 0.0
-    return replace(traced, pause_until=max(traced.pause_until, now() + pause))
+    return replace(traced, all_traced_at=now(), pause_until=max(traced.pause_until, now() + pause))
 
 
 def _with_connections(cluster: Cluster, traced: Traced, connections: PodConnections) -> Traced:

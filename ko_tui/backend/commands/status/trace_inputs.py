@@ -13,7 +13,8 @@ from ko_tui.backend.commands.status.tracing import target_services
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.ports.subject import Port
-from ko_tui.backend.network.services.endpoints import backend_addresses
+from ko_tui.backend.network.services.backends import Backend
+from ko_tui.backend.network.services.endpoints import known_backends
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
@@ -34,10 +35,16 @@ class TraceInputs(Struct, frozen=True):
     southbound: Database
     endpoints: Sequence[Endpoint]
     problems: Sequence[Problem]
+    backends: Sequence[Backend]  # see :func:`served_backends`
 
     def has_tables_of(self, other: Database) -> bool:
         """Return whether no table of another southbound database differs that is worth new traces."""
         return all(self.southbound.tables.get(name) is other.tables.get(name) for name in DECIDING_TABLES)
+
+
+def served_backends(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Backend]:
+    """Return the backends of DNS and the API. If a proxy serves those, their changes are not in the database."""
+    return [backend for service in target_services(endpoints) for backend in known_backends(cluster, service)]
 
 
 def changed_endpoints(old: Sequence[Endpoint], new: Sequence[Endpoint]) -> set[Endpoint]:
@@ -56,6 +63,8 @@ def _without_containers(endpoint: Endpoint) -> Endpoint:
 
 def affected_pods(cluster: Cluster, old: TraceInputs, new: TraceInputs) -> set[str] | None:
     """Return the keys of the NICs whose traces may differ, also deleted ones; None for all. Raises ClusterError."""
+    if old.backends != new.backends:
+        return None
     ends = changed_endpoints(old.endpoints, new.endpoints)
     problems = set(old.problems).symmetric_difference(new.problems)
     subjects = [problem.subject for problem in problems if problem.verdict]
@@ -69,9 +78,12 @@ def affected_pods(cluster: Cluster, old: TraceInputs, new: TraceInputs) -> set[s
     if names is None:
         return None
     names.update(ports, *(_names_of(end) for end in ends if not end.host_network))
-    if not shared.isdisjoint(names):
-        return None
-    nics = [end for end in (*new.endpoints, *ends) if has_own_port(end)]
+    return _pods_with(names, (*new.endpoints, *ends)) if shared.isdisjoint(names) else None
+
+
+def _pods_with(names: Set[str], endpoints: Iterable[Endpoint]) -> set[str]:
+    """Return the keys of all NICs of the pods that have one of these ports or addresses."""
+    nics = list(filter(has_own_port, endpoints))
     pods = {nic.pod_key for nic in nics if not names.isdisjoint((nic.lsp, nic.mac, *nic.ips))}
     return {nic.key for nic in nics if nic.pod_key in pods}
 
@@ -88,8 +100,8 @@ def _names_of(endpoint: Endpoint) -> Iterable[str]:
 def _shared_names(cluster: Cluster, inputs: TraceInputs) -> set[str]:
     """Return the ports and addresses that the traced packets of a pod can have besides its own."""
     names = set(_router_addresses(cluster.database("nb")))
-    for end in _common_ends(inputs):
-        names.update(_names_of(end), backend_addresses(cluster, end))
+    names.update(backend.address for backend in inputs.backends)
+    names.update(*map(_names_of, _common_ends(inputs)))
     for gateways in {end.gateway for end in inputs.endpoints}:
         names.update(split_addresses(gateways))
     names |= set(_backends(inputs.southbound, names))

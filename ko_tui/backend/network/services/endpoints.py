@@ -56,20 +56,21 @@ class ReadyEndpoint(NamedTuple):
 
 def backend_nodes(cluster: Cluster, service: Endpoint) -> set[str]:
     """Return the nodes of a Service's backends; none if they cannot be read."""
-    return {backend.node for backend in _backends(cluster, service) if backend.node}
+    return {backend.node for backend in known_backends(cluster, service) if backend.node}
 
 
 def backend_addresses(cluster: Cluster, service: Endpoint) -> set[str]:
     """Return the addresses of a Service's backends; none if they cannot be read."""
-    return {backend.address for backend in _backends(cluster, service)}
+    return {backend.address for backend in known_backends(cluster, service)}
 
 
 def backend_pods(cluster: Cluster, service: Endpoint) -> dict[str, str]:
     """Return ``namespace/pod`` for each address of a Service's backends; none if they cannot be read."""
-    return {backend.address: backend.pod for backend in _backends(cluster, service) if backend.pod}
+    return {backend.address: backend.pod for backend in known_backends(cluster, service) if backend.pod}
 
 
-def _backends(cluster: Cluster, service: Endpoint) -> list[Backend]:
+def known_backends(cluster: Cluster, service: Endpoint) -> list[Backend]:
+    """Return the backends of a Service; none if they cannot be read."""
     if service.kind != "service":
         return []
     try:

@@ -1,0 +1,136 @@
+"""An open screen traces only the pods that a change affects, and has the results that a new one would."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Set
+from contextlib import closing
+
+import pytest
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.pods.query import Pods
+from ko_tui.backend.commands.status import connection_cache
+from ko_tui.backend.commands.status.connection_cache import current_traces
+from ko_tui.backend.commands.status.connections import PodConnections
+from tests.integration.source_lab import opened
+from tests.support.broken_pods import BrokenPod
+from tests.support.lab.running import RunningLab
+
+pytestmark = pytest.mark.lab
+
+SERVER = "default/server"
+DNS_PORT = "coredns-7d9c4-abcde.kube-system"
+
+
+@pytest.fixture
+def session(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
+    monkeypatch.setattr(connection_cache, "PAUSE_FACTOR", 0)
+    with opened(running_lab) as source, closing(Cluster(source)) as cluster:
+        yield cluster
+
+
+def results(connections: PodConnections) -> object:
+    failures = {(failure.pod, failure.target, failure.reason) for failure in connections.failures()}
+    return failures, [(check.traced, check.packets, check.reasons) for check in connections.checks]
+
+
+def retraced(session: Cluster) -> Set[str] | None:
+    """Update the traces, and return the pods that this took; None for all."""
+    before = connection_cache.session_state(session, connection_cache._Traces).last
+    for name in ("nb", "sb"):
+        session.database(name, max_age=0.0)
+    session.forget_inventory()
+    session.cache.forget("simulator")
+    traced = current_traces(session, None)
+    fresh = current_traces(session, None, is_source=lambda _: True)
+    assert results(traced.connections) == results(fresh.connections)
+    return traced.retraced if traced.all_traced_at == before.all_traced_at else None
+
+
+def test_a_pod_comes_restarts_and_goes(running_lab: RunningLab, session: Cluster) -> None:
+    current_traces(session, None)
+    pod = BrokenPod(running_lab, "added")
+    pod.start()
+    try:
+        running_lab.cluster.nbctl("--wait=hv", "sync")
+        assert retraced(session) == {pod.key}
+        running_lab.patch(
+            "Pod",
+            pod.name,
+            "default",
+            lambda item: item["status"]["containerStatuses"][0].update(restartCount=3),
+        )
+        assert retraced(session) == set()
+    finally:
+        pod.stop()
+    assert retraced(session) == {pod.key}
+
+
+@pytest.mark.sample(every=3)
+@pytest.mark.parametrize(
+    ("change", "undo", "expected"),
+    [
+        (
+            "lr-policy-add ovn-cluster 32000 'ip4.src == 10.16.0.13' drop",
+            "lr-policy-del ovn-cluster 32000",
+            {"default/web-1"},
+        ),
+        (
+            "lr-policy-add ovn-cluster 32000 'ip4.src == 10.16.0.8/29' drop",
+            "lr-policy-del ovn-cluster 32000",
+            None,
+        ),
+        (
+            "pg-add own server.default -- acl-add own from-lport 3100 'inport == @own && udp' drop",
+            "pg-del own",
+            {SERVER},
+        ),
+        ("pg-add own server.default -- acl-add own from-lport 3100 udp drop", "pg-del own", None),
+        (
+            f"pg-add own {DNS_PORT} -- acl-add own to-lport 3100 'outport == @own && udp' drop",
+            "pg-del own",
+            None,
+        ),
+        (
+            "lsp-add ovn-default twin -- lsp-set-addresses twin '02:00:00:00:00:09 10.16.0.1'",
+            "lsp-del twin",
+            None,
+        ),
+        (
+            "lb-add cluster-tcp-loadbalancer 10.96.9.9:80 10.16.0.11:80",
+            "lb-del cluster-tcp-loadbalancer 10.96.9.9:80",
+            set(),
+        ),
+    ],
+)
+def test_rows(
+    running_lab: RunningLab, session: Cluster, change: str, undo: str, expected: Set[str] | None
+) -> None:
+    current_traces(session, None)
+    running_lab.cluster.nbctl("--wait=hv", *shlex.split(change))
+    try:
+        assert retraced(session) == expected
+    finally:
+        running_lab.cluster.nbctl("--wait=hv", *shlex.split(undo))
+    assert retraced(session) == expected
+
+
+def test_a_pod_behind_a_drop_of_its_whole_group_has_no_tick(
+    running_lab: RunningLab, session: Cluster
+) -> None:
+    lab = running_lab.cluster
+    lab.nbctl("pg-add", "own", "web-0.default", "web-1.default")
+    try:
+        lab.nbctl(
+            "--wait=hv", "acl-add", "own", "to-lport", "3100", "outport == @own && tcp.dst == 8080", "drop"
+        )
+        assert lab.confirms(SERVER, "10.16.0.13", 8080, works=False)
+        (row,) = Pods("~^default/web-1$").run(session).pods
+    finally:
+        lab.nbctl("--wait=hv", "pg-del", "own")
+    assert (row.check, row.state.cause.kind, row.outcomes["policy"]) == (
+        "connection.blocked",
+        "ACL",
+        "blocked",
+    )
