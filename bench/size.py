@@ -2,11 +2,10 @@
 
 ``SIZES=500,5000,20000`` are the numbers of pods. ``COMMANDS=status,pods`` selects commands; ``LIMIT=600`` stops each
 after so many seconds. ``BASELINE=commit`` and ``KUBECTL_KO=script`` add the goals that are ratios to these. Every
-figure is that of one run, and of an empty cache unless the command is ``trace_again`` or ``trace_ovn_only``.
+figure is the best of ``RUNS=1``, and of an empty cache unless the command is ``trace_again`` or ``trace_ovn_only``.
 
 ``CLUSTERS=usual,many_rules`` selects the kinds of cluster. "Many rules" runs with up to 5,000 pods, and only the
-commands that have a goal there. The goals of that cluster, ``pods``, ``what_if`` and ``grid`` are for
-``BASELINE=5a562aa6``. The baseline always runs on the usual cluster, which is started for it if necessary.
+commands that have a goal there. A goal that names a commit is judged only with that ``BASELINE``.
 """
 
 from __future__ import annotations
@@ -35,6 +34,8 @@ USUAL, MANY_RULES = "usual", "many_rules"
 CLUSTERS = os.environ.get("CLUSTERS", f"{USUAL},{MANY_RULES}").split(",")
 MAX_MANY_RULES_SIZE = 5000
 LIMIT = int(os.environ.get("LIMIT", "600"))
+RUNS = int(os.environ.get("RUNS", "1"))
+BEFORE_SETS, BEFORE_FEW = "5a562aa6", "87a5ef17"  # each pair was traced; all pods were checked for a few
 REMOTE = 0.08  # seconds to the API server and back
 FAR = 1.0  # so far that round trips can be counted
 TIMES_KUBECTL_KO = {"trace_again": 2, "trace_ovn_only": 5}
@@ -55,10 +56,11 @@ class Command(NamedTuple):
 
 
 class Run(NamedTuple):
-    """A run of the baseline on the usual cluster."""
+    """A run of the baseline. Its cluster is started if necessary."""
 
     command: str
     size: int
+    cluster: str = USUAL
 
 
 class Goal(NamedTuple):
@@ -70,6 +72,7 @@ class Goal(NamedTuple):
     most: float
     baseline: Run | None = None
     cluster: str = USUAL
+    commit: str = ""
 
 
 # The nodes have OpenFlow and network namespaces only for the pods of the small lab. This one is default/web-1.
@@ -84,6 +87,8 @@ COMMANDS = {
     "whois": Command("whois {open_ip}"),
     "why": Command("why default/client"),  # the added pods have no network namespace to look into
     "why_blocked": Command("why {blocked}", exit_code=3, other_exit_code=0),
+    "why_workload": Command("why {workload} -n {namespace}", exit_code=3, other_exit_code=0),
+    "pods_namespace": Command("pods -n {namespace}"),
     "map": Command("map"),
     "reach": Command("reach {blocked} tcp 8080", 1, REMOTE),
     "grid": Command("reach", exit_code=3),  # not all nodes of the endpoints are queried
@@ -101,13 +106,18 @@ GOALS = (
     Goal("trace_again", 0, "execs", 30),
     Goal("trace_again", 20_000, "cluster_cpu", 0.05, Run("trace_again", 20_000)),
     Goal("status", 20_000, "cluster_cpu", 0.25, Run("status", 20_000)),
-    Goal("grid", 5000, "cpu", 0.1, Run("grid", 5000)),
-    Goal("pods", 5000, "cpu", 0.3, Run("pods", 5000)),
-    Goal("what_if", 5000, "cpu", 0.5, Run("what_if", 5000)),
-    Goal("pods", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES),
-    Goal("status", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES),
-    Goal("grid", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES),
-    Goal("grid", 20_000, "cpu", 1, Run("grid", 5000)),
+    Goal("grid", 5000, "cpu", 0.1, Run("grid", 5000), commit=BEFORE_SETS),
+    Goal("pods", 5000, "cpu", 0.3, Run("pods", 5000), commit=BEFORE_SETS),
+    Goal("what_if", 5000, "cpu", 0.5, Run("what_if", 5000), commit=BEFORE_SETS),
+    Goal("pods", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES, BEFORE_SETS),
+    Goal("status", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES, BEFORE_SETS),
+    Goal("grid", 5000, "cpu", 1.5, Run("pods", 5000), MANY_RULES, BEFORE_SETS),
+    Goal("grid", 20_000, "cpu", 1, Run("grid", 5000), commit=BEFORE_SETS),
+    Goal("why_blocked", 5000, "cpu", 0.5, Run("why_blocked", 5000), commit=BEFORE_FEW),
+    Goal("why_workload", 5000, "cpu", 0.5, Run("why_workload", 5000), commit=BEFORE_FEW),
+    Goal("pods_namespace", 5000, "cpu", 0.5, Run("pods_namespace", 5000), commit=BEFORE_FEW),
+    Goal("why_blocked", 5000, "cpu", 0.4, Run("why_blocked", 5000, MANY_RULES), MANY_RULES, BEFORE_FEW),
+    Goal("pods", 5000, "cpu", 0.4, Run("pods", 5000, MANY_RULES), MANY_RULES, BEFORE_FEW),
     Goal("grid", 20_000, "memory_mb", 800),
     Goal("reach", 5000, "seconds", 20),
     Goal("reach", 0, "execs", 25),
@@ -126,6 +136,8 @@ def sample_names(shape: Shape, directory: Path) -> dict[str, str]:
         "open_ip": app.pods[0].ip,
         "service": f"svc/{namespace.name}/{app.name}",
         "blocked": namespace.policies[0].app.pods[0].key,
+        "namespace": namespace.name,
+        "workload": f"deploy/{app.name}",
         "late": shape.late_policy.app.pods[0].key,
         "policy": str(file),
     }
@@ -145,6 +157,7 @@ def goals_for(cluster: str, size: int, command: str) -> list[Goal]:
         goal
         for goal in GOALS
         if (goal.cluster, goal.command) == (cluster, command) and goal.size in (0, size)
+        if os.environ.get("BASELINE", goal.commit).startswith(goal.commit)
     ]
 
 
@@ -169,8 +182,8 @@ class Baseline:
             goal.baseline for name in commands_for(cluster, size) for goal in goals_for(cluster, size, name)
         ]
         for run in runs:
-            if run and run not in self.costs and (USUAL, run.size) != (cluster, size):
-                with running_bench(USUAL, run.size, self) as bench:
+            if run and run not in self.costs and (run.cluster, run.size) != (cluster, size):
+                with running_bench(run.cluster, run.size, self) as bench:
                     self.cost(run, bench)
 
 
@@ -209,6 +222,9 @@ class SizeBench:
         self._judge_all()
 
     def run(self, program: Program, name: str) -> Cost:
+        return min((self._run_once(program, name) for _ in range(RUNS)), key=lambda cost: cost.cpu)
+
+    def _run_once(self, program: Program, name: str) -> Cost:
         command = COMMANDS[name]
         if not command.keeps_cache:
             self.meter.clear_cache(program)
@@ -227,7 +243,7 @@ class SizeBench:
         else:
             old = self.baseline.cost(goal.baseline, self)
             suffix = "of_stopped_baseline" if old.was_stopped else "of_baseline"
-            if (self.cluster, goal.command, self.size) != (USUAL, *goal.baseline):
+            if Run(goal.command, self.size, self.cluster) != goal.baseline:
                 suffix += f"_{goal.baseline.command}_{goal.baseline.size}"
             at_most(f"{name}_{suffix}", value / getattr(old, goal.figure), goal.most)
 

@@ -8,6 +8,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.commands.map.query import NetworkMap
+from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
@@ -100,12 +101,15 @@ def test_an_endpoint_alone_has_the_state_that_it_has_among_all(
     cluster: ChangedCluster, example: Example
 ) -> None:
     example.change(cluster)
-    whole = surveyed(cluster.session).cells()
+    survey = PodSurvey({end.key for end in cluster.session.inventory().endpoints})
+    survey.read_all(cluster.session)
+    whole = survey.cells()
     one_of_each_state = {
         (row.state.key, bool(row.cells), key.startswith("node/")): key for key, row in whole.items()
     }
     for key in one_of_each_state.values():
-        assert summary(surveyed(cluster.session, {key}).cells().get(key)) == summary(whole[key]), key
+        if whole[key].state.key != "network.node_unread":  # all pods need further reads
+            assert summary(surveyed(cluster.session, {key}).cells().get(key)) == summary(whole[key]), key
 
 
 def examples_of(*packages: str) -> pytest.MarkDecorator:

@@ -114,7 +114,8 @@ class FewEndpoints:
                 yield from service_subjects(end.title)
             elif end.kind != "node":
                 yield Referrer.named(Pod, end.pod_key)
-        yield from pod_subjects(model, [end for end in self._selected if end.kind != "service"])
+        nics = (nic for end in self._selected if end.kind != "service" for nic in (end, *end.attached))
+        yield from pod_subjects(model, list(dict.fromkeys(nics)))
 
     def trace(self, checks: EndpointChecks, cancel: Cancel | None) -> EndpointTraces:
         """Trace their connections, and name their policies. An error or a crash leaves the rest unknown."""

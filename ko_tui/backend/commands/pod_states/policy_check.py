@@ -20,6 +20,7 @@ from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.port_acls import AttachedAcl, PortAcls
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
+from ko_tui.backend.network.policies.written_rows.network_policies import is_node_group
 from ko_tui.i18n import N_, abbreviate, tr
 from ko_tui.ovn.explain.objects import external_id_object
 from ko_tui.ovn.object_ref import ObjectRef
@@ -62,10 +63,8 @@ def _group_owners(cluster: Cluster, northbound: Database) -> dict[str, ObjectRef
     """Return the policy of each port group that has one."""
     owners = {}
     for row in northbound.table("Port_Group").rows(("name", "external_ids")):
-        owner = external_id_object(row["external_ids"], "node", "sg", *POLICY_ID_KEYS.values())
-        # Older releases mark the group of a node as the policy node/NAME.
-        is_of_node = owner is not None and owner.namespace == "node" and row["name"].startswith("node.")
-        if owner and owner.kind in POLICY_KINDS and not is_of_node and row["name"] != DENY_ALL_GROUP:
+        owner = external_id_object(row["external_ids"], "sg", *POLICY_ID_KEYS.values())
+        if owner and not is_node_group(row) and row["name"] != DENY_ALL_GROUP:
             owners[row["name"]] = owner
     for kind in POLICY_KINDS:
         with suppress(UnreadError):  # the rows have the same names, except for a prefix or dots for hyphens

@@ -149,6 +149,8 @@ def _settled(
     with fresh_facts(), question():
         update_southbound(cluster, cancel)
         again = _current(cluster, health, replace(traced, pause_until=0.0), is_source, cancel)
+    if again.connections is traced.connections:
+        return traced
     again = replace(again, pause_until=max(again.pause_until, traced.pause_until))
     return _without_new_failures(again, traced.connections)
 

@@ -15,6 +15,7 @@ from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.network.difference import Difference, DifferenceType
 from ko_tui.backend.network.policies.acls import DROPS, address_sets_in
 from ko_tui.backend.network.policies.rows import AddressSetSpec, PolicyRows
+from ko_tui.backend.network.policies.workloads import pod_nics
 from ko_tui.backend.network.policies.written_rows.acls import AclChange, acl_changes, acl_rows
 from ko_tui.backend.network.policies.written_rows.differences import (
     AlteredRules,
@@ -266,6 +267,12 @@ class GroupComparison:
             return False
         return in_networks(address, ranges) or is_cluster_ip(self._model, address)
 
+    def _peers_with(self, address: str) -> list[Pod]:
+        """Return the running pods with an address. If several VPCs use it, those of the policy's pods count."""
+        pods = [pod for pod in pods_with_address(self._model, address) if pod.is_running]
+        vpcs = {nic.vpc for key in self._pods for nic in pod_nics(self._model, key)} if pods[1:] else set()
+        return [pod for pod in pods if any(nic.vpc in vpcs for nic in pod_nics(self._model, pod.key))] or pods
+
     def _address_difference(
         self,
         problem: type[PolicyDifference],
@@ -274,7 +281,7 @@ class GroupComparison:
         scope: FilterScope,
         **fields: Any,
     ) -> Difference:
-        pods = [pod for pod in pods_with_address(self._model, address) if pod.is_running]
+        pods = self._peers_with(address)
         peer = tr("{address} ({pod})", address=address, pod=pods[0].key) if pods else address
         seen = (
             tr("address set {name} lacks {peer}", name=fields["row"], peer=peer)
