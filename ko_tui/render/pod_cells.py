@@ -26,7 +26,9 @@ def cell_piece(row: PodCells, name: str) -> Piece:
     if name != "policy" or not cell.policies:
         return sign, tone
     more = f" +{len(cell.policies) - 1}" if cell.policies[1:] else ""
-    return f"{sign} {cell.policies[0].name}{more}", tone
+    first = cell.policies[0]
+    label = first.kind if first.kind == "ACL" else first.name
+    return f"{sign} {label}{more}", tone
 
 
 def cell_rank(row: PodCells | None, name: str) -> int:

@@ -16,6 +16,7 @@ from ko_tui.ovn.language.match import Compare
 from ko_tui.ovn.language.match_parser import parse as parse_match
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage as Visited
+from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.order import RowPlaces, bucket, chain, mask_for
 from ko_tui.ovn.simulate.classifier import Classifier
 from ko_tui.ovn.simulate.conntrack import connection_view
@@ -116,6 +117,26 @@ class Step(msgspec.Struct, eq=False):
     state: State
     flow: CompiledFlow | None
     visited: Visited
+
+
+class _Matches(msgspec.Struct):
+    """The matches of some flows, without the ``deferred`` ones."""
+
+    by_uuid: dict[str, str] = {}
+    deferred: list[str] = []
+    compares_connection: bool = False
+
+    @classmethod
+    def of(cls, rows: Table, uuids: Iterable[str], *, defer: bool = True) -> _Matches:
+        matches = cls()
+        for uuid in uuids:
+            body = rows.struct(uuid, BODY_DECODER)
+            if defer and is_arp_or_nd(body.match):
+                matches.deferred.append(uuid)
+            else:
+                matches.by_uuid[uuid] = body.match
+                matches.compares_connection |= body.compares_connection
+        return matches
 
 
 class FlowTable:
@@ -225,16 +246,13 @@ class FlowTable:
 
     def add(self, uuids: Iterable[str], *, defer: bool = True) -> None:
         """Add flows by UUID. ``defer`` postpones ARP and ND flows."""
-        matches = {}
-        for uuid in uuids:
-            body = self._body(uuid)
-            if defer and is_arp_or_nd(body.match):
-                self._deferred.append(uuid)
-            else:
-                matches[uuid] = body.match
-                self.compares_connection |= body.compares_connection
-        self._uuids += matches
-        self._classifier.add(matches)
+        self.add_matches(_Matches.of(self.index.rows, uuids, defer=defer))
+
+    def add_matches(self, matches: _Matches) -> None:
+        self._deferred += matches.deferred
+        self.compares_connection |= matches.compares_connection
+        self._uuids += matches.by_uuid
+        self._classifier.add(matches.by_uuid)
         self._name = None
         self.is_trivial = False
 
@@ -320,6 +338,7 @@ class FlowIndex:
         self._members: dict[str, dict[int, tuple[str, ...]]] = {}
         self._actions: dict[tuple[str, str, int], list[Action]] = {}
         self._texts: dict[str, str] = {}
+        self._of_groups: dict[tuple[str, StageKey], _Matches] = {}
         self.shared_tests: dict[tuple[str, str], Test] = {}
         """By match and actions, the tests that name no port, and so hold for every datapath."""
         for row in southbound.database.table("Logical_DP_Group").rows():
@@ -385,12 +404,17 @@ class FlowIndex:
         stage = self._stages.get(key)
         if stage is None:
             stage = self._stages[key] = FlowTable(self, datapath, pipeline, table)
-            tables_by_owner = (
-                self.flows_by_owner.get(owner, {})
-                for owner in (datapath.uuid, *self._groups.get(datapath.uuid, ()))
-            )
-            stage.add(uuid for owner in tables_by_owner for uuid in owner.get((pipeline, table), ()))
+            stage.add(self.flows_by_owner.get(datapath.uuid, {}).get((pipeline, table), ()))
+            for group in self._groups.get(datapath.uuid, ()):
+                if (pipeline, table) in self.flows_by_owner.get(group, ()):
+                    stage.add_matches(self._of_group(group, (pipeline, table)))
         return stage
+
+    def _of_group(self, group: str, key: StageKey) -> _Matches:
+        """Return the matches of a datapath group in one table. They are decoded once for all its datapaths."""
+        if (group, key) not in self._of_groups:
+            self._of_groups[group, key] = _Matches.of(self.rows, self.flows_by_owner[group][key])
+        return self._of_groups[group, key]
 
     def rank(self, uuid: str, priority: int) -> tuple[int, int]:
         """Return the order in which ovn-trace tries flows: by priority, then by the bucket of its IDL's table."""

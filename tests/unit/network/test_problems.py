@@ -108,8 +108,7 @@ def test_an_endpoint_alone_has_the_state_that_it_has_among_all(
         (row.state.key, bool(row.cells), key.startswith("node/")): key for key, row in whole.items()
     }
     for key in one_of_each_state.values():
-        if whole[key].state.key != "network.node_unread":  # all pods need further reads
-            assert summary(surveyed(cluster.session, {key}).cells().get(key)) == summary(whole[key]), key
+        assert summary(surveyed(cluster.session, {key}).cells().get(key)) == summary(whole[key]), key
 
 
 def examples_of(*packages: str) -> pytest.MarkDecorator:

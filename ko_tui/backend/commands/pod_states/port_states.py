@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, has_own_port
-from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.access.cluster.pods import CENTRAL, DEFAULT_NAMESPACE
 from ko_tui.backend.commands.pod_states.policy_check import NO_POLICIES, PoliciesByPort, PortPolicies
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.commands.status.connections import PodConnections
@@ -25,6 +25,7 @@ from ko_tui.backend.model.findings import cluster_findings, finding_of, in_brief
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.gateways.routes import LogicalRouter
@@ -37,6 +38,7 @@ from ko_tui.i18n import english, tr
 
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""
+_OF_PLANE = (CENTRAL, *PLANE_SOURCES)  # reads on a node that do not concern its pods
 
 
 class EndpointChecks(Struct, frozen=True, dict=True):
@@ -98,7 +100,7 @@ class EndpointChecks(Struct, frozen=True, dict=True):
     def unread_nodes(self) -> Mapping[str, Finding]:
         """The state of the endpoints on each node where a command has failed, or was not saved."""
         states = {}
-        for error in (error for error in self.result.errors if error.node):
+        for error in (error for error in self.result.errors if error.node and error.source not in _OF_PLANE):
             if self.is_saved and not error.withholds_verdict:
                 if error.source == OPEN_VSWITCH:
                     states[error.node] = RowState.UNRECORDED.finding()

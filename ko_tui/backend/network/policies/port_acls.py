@@ -16,10 +16,10 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.network.policies.acls import DIRECTIONS, TrafficDirection, address_sets_in
+from ko_tui.backend.network.policies.acls import DIRECTIONS, DROPS, TrafficDirection, address_sets_in
 from ko_tui.backend.network.policies.written_rows.acls import AclRule, is_by_hand
 from ko_tui.ovn.addresses import ip_field, packed
-from ko_tui.ovn.language.match import terms
+from ko_tui.ovn.language.match import AddressSet, Compare, Expression, PortGroup, terms
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
@@ -32,6 +32,7 @@ from ko_tui.util.regex import regex
 _ETHERNET_TYPES = {"ip4": Eth.IP, "ip6": Eth.IPV6}
 # OVN does not allow || next to && without parentheses, so this term applies to the whole match (ovn-sb(5)).
 _AT_GROUP = regex(r"(inport|outport) == @([\w.]+)(?: &&|$)")
+_FOR_SOME_PORTS = regex(r" && (?:tcp|udp|sctp)\.dst == \d+$")
 
 
 class AttachedAcl(Struct, frozen=True, eq=False):
@@ -79,8 +80,11 @@ class PortAcls:
             yield from ((port_filter.direction, acl) for acl in port_filter.drops(nic, port, groups))
 
     def _read(self, uuid: str, group: str) -> AttachedAcl | None:
+        """Return an ACL, unless it plainly allows only some ports, as most do. Parsing takes much longer."""
         row = self._rows.get(uuid)
-        return AttachedAcl(uuid, AclRule.of_row(row), group, is_by_hand(row)) if row else None
+        if row is None or (row["action"] not in DROPS and _FOR_SOME_PORTS.search(row["match"])):
+            return None
+        return AttachedAcl(uuid, AclRule.of_row(row), group, is_by_hand(row))
 
     def _new_filters(self, switch: Datapath) -> list[_Filter]:
         groups = {group for groups in self._flows.groups_of(switch).values() for group in groups}
@@ -158,11 +162,15 @@ def _test(match: str, scope: Scope) -> Test:
     if tree is None or None in map(scope.address_set, address_sets_in(match)):
         return never
     tests = []
-    for term in terms(tree):
+    for term in sorted(terms(tree), key=_has_set):
         tests.append(compile_match(term, scope))
-        if tests[-1] is never:  # the other terms may have large sets
+        if tests[-1] is never:  # so large sets are rarely parsed
             break
     return all_of(tests)
+
+
+def _has_set(term: Expression) -> bool:
+    return isinstance(term, Compare) and isinstance(term.value, AddressSet | PortGroup)
 
 
 def _reached_drops(rules: Sequence[_Rule], packet: State) -> Iterator[AttachedAcl]:
