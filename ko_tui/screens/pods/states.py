@@ -62,7 +62,7 @@ class StateReader:
     def read(self, part: str) -> None:
         """Read a part of INTERVALS. Its first reading starts the next part; on a live cluster each one repeats."""
         self._waiting.pop(part, None)
-        if not is_shown(self._screen) or (part in self.parts_read and busy_seconds(self._screen)):
+        if not is_shown(self._screen) or (part in self.parts_read and self._should_wait(part)):
             self._read_later(part, 1)
             return
         self._screen.run_task(
@@ -72,6 +72,10 @@ class StateReader:
             on_error=partial(self._failed, part),
             on_progress=self._update,
         )
+
+    def _should_wait(self, part: str) -> bool:
+        is_idle = part == "visible" and self._visible_rows is not None and self._visible_rows.is_idle
+        return is_idle or bool(busy_seconds(self._screen))
 
     def resume(self) -> None:
         """Read the parts that the user has stopped."""

@@ -49,6 +49,11 @@ class VisibleRows:
             return False
         return not traces.policies or are_outdated(self._cluster)
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether :meth:`read` would have no effect."""
+        return not (self._pages or self.are_needed)
+
     @background_work()
     def read(self, visible: Sequence[Endpoint], cancel: Cancel | None) -> bool:
         """Check the visible rows that have no recent result. Return whether the cells changed. Raises KoError."""

@@ -4,39 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from msgspec import Struct
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.databases import DatabaseName
-from ko_tui.backend.access.replicas.replica import Replica
-from ko_tui.backend.model.facts.port_bindings import forget_bindings
-from ko_tui.backend.model.session_state import session_state
-
-
-class _LastStatus(Struct):
-    south: Replica | None = None
+from ko_tui.backend.model.facts.port_bindings import forget_bindings, port_bindings
+from ko_tui.backend.model.unread import read_or
 
 
 def update_databases(cluster: Cluster) -> str:
-    """Update both copies, and expire what was derived from older ones. Return why a copy may be stale, or "".
+    """Update both copies, and the ports that were derived from them. Return why a copy may be stale, or "".
 
     In strict mode an update would be a download, so rows are queried as for a single status.
     """
     if cluster.options.mode == STRICT:
         return ""
-    seen = session_state(cluster, _LastStatus)
     updating_north = cluster.pool.submit(cluster.follow_replica, "nb")
     south = cluster.follow_replica("sb")
     north = updating_north.result()
-    if _has_changed(seen.south, south, "Port_Binding"):
+    if south is None or south.delay or read_or(None, port_bindings, cluster, contents=south.database) is None:
         forget_bindings(cluster)
-    seen.south = south
     return next((replica.doubt for replica in (south, north) if replica and replica.doubt), "")
-
-
-def _has_changed(old: Replica | None, new: Replica | None, table: str) -> bool:
-    return old is None or new is None or old.database.table(table) is not new.database.table(table)
 
 
 def raft_version(cluster: Cluster, name: DatabaseName) -> Hashable:
