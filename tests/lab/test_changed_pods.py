@@ -9,6 +9,7 @@ from contextlib import closing
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.pod_states import pod_survey
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status import connection_cache
 from ko_tui.backend.commands.status.connection_cache import current_traces
@@ -16,6 +17,7 @@ from ko_tui.backend.commands.status.connections import PodConnections
 from tests.integration.source_lab import opened
 from tests.support.broken_pods import BrokenPod
 from tests.support.lab.running import RunningLab
+from tests.support.pod_states import surveyed
 
 pytestmark = pytest.mark.lab
 
@@ -35,13 +37,17 @@ def results(connections: PodConnections) -> object:
     return failures, [(check.traced, check.packets, check.reasons) for check in connections.checks]
 
 
-def retraced(session: Cluster) -> Set[str] | None:
-    """Update the traces, and return the pods that this took; None for all."""
-    before = connection_cache.session_state(session, connection_cache._Traces).last
+def catch_up(session: Cluster) -> None:
     for name in ("nb", "sb"):
         session.database(name, max_age=0.0)
     session.forget_inventory()
     session.cache.forget("simulator")
+
+
+def retraced(session: Cluster) -> Set[str] | None:
+    """Update the traces, and return the pods that this took; None for all."""
+    before = connection_cache.session_state(session, connection_cache._Traces).last
+    catch_up(session)
     traced = current_traces(session, None)
     fresh = current_traces(session, None, is_source=lambda _: True)
     assert results(traced.connections) == results(fresh.connections)
@@ -87,6 +93,11 @@ def test_a_pod_comes_restarts_and_goes(running_lab: RunningLab, session: Cluster
             {SERVER},
         ),
         ("pg-add own server.default -- acl-add own from-lport 3100 udp drop", "pg-del own", None),
+        (
+            "pg-add own server.default -- acl-add own from-lport 3100 ip4.src[0..7]==0.0.0.11 drop",
+            "pg-del own",
+            None,
+        ),
         (
             f"pg-add own {DNS_PORT} -- acl-add own to-lport 3100 'outport == @own && udp' drop",
             "pg-del own",
@@ -134,3 +145,34 @@ def test_a_pod_behind_a_drop_of_its_whole_group_has_no_tick(
         "ACL",
         "blocked",
     )
+
+
+@pytest.mark.slow
+def test_the_first_port_of_a_group_brings_its_acls(
+    running_lab: RunningLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(pod_survey, "MAX_PAUSE", 0.0)
+    nbctl = running_lab.cluster.nbctl
+    nbctl(
+        "--wait=hv",
+        *shlex.split("pg-add own -- acl-add own to-lport 3100 'ip4.src == 10.16.0.11 && sctp' drop"),
+    )
+    try:
+        survey = surveyed(session)
+        assert survey.cells()["default/web-1"].cells["policy"].outcome is None
+        nbctl("--wait=hv", "pg-set-ports", "own", "client.default")
+        catch_up(session)
+        survey.read_connections(session)
+    finally:
+        nbctl("--wait=hv", "pg-del", "own")
+    assert survey.cells()["default/web-1"].cells["policy"].outcome == "blocked"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["prod/db-0", "~^svc/"])
+def test_unread_endpoints_give_no_verdict(running_lab: RunningLab, session: Cluster, name: str) -> None:
+    running_lab.faults.add("http_status", path="endpointslices", code=500)
+    try:
+        assert Pods(name).run(session).ok is None
+    finally:
+        running_lab.faults.clear()

@@ -154,7 +154,7 @@ def test_status_queries_the_node_that_looks_wrong(session: CountingSession, runn
     assert session.nodes_that_ran("dump-aggregate") == [WORKER2]
 
 
-def test_why_gives_a_verdict_and_queries_only_the_node_of_the_pod(
+def test_why_gives_a_verdict_and_lists_only_some_pods(
     session: CountingSession, running_lab: RunningLab
 ) -> None:
     earlier = len(running_lab.audit)
@@ -164,7 +164,9 @@ def test_why_gives_a_verdict_and_queries_only_the_node_of_the_pod(
     assert result.ok is True
     assert "pod.inside" in [check.key for check in result.checks]
     assert {"gateway", "dns"} <= {check.facts.get("target") for check in result.checks}
-    assert len({run.pod for run in session.runs if run.pod.container == "openvswitch"}) == 1
+    assert len({run.pod for run in session.runs if run.pod.container == "openvswitch"}) == 3, (
+        "with those of DNS"
+    )
     assert session.execs() <= 15, [(run.pod.name, run.argv) for run in session.runs]
 
 

@@ -18,6 +18,7 @@ from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.simulate.southbound import release_of
 from ko_tui.ovn.versions import nearest
+from ko_tui.util.regex import regex
 
 DECIDING_TABLES = (
     "Logical_Flow",
@@ -31,6 +32,10 @@ DECIDING_TABLES = (
 MAX_ROWS = 5000  # that differ in one table
 MAX_SETS = 50  # that were created or deleted; all flows are searched for each
 _SETS = {"$": ("Address_Set", "addresses"), "@": ("Port_Group", "ports")}
+# The fields that hold a whole address or a port.
+_WHOLE_NAME = regex(
+    r"(in|out)port|(eth|ip[46])\.(src|dst)|arp\.[st][hp]a|nd\.target|(xx)?reg\d+|ct_(nw|ip6)_dst"
+)
 _MULTICAST_BIT = 1 << 40
 
 
@@ -122,7 +127,8 @@ class _Change:
     def _of_match(self, match: str) -> set[str]:
         """Return the fewest names of which a packet needs one to match."""
         choices = []
-        for values in required_values(match, self._version).values():
+        required = required_values(match, self._version)
+        for values in (required[field] for field in required if _WHOLE_NAME.fullmatch(field)):
             with suppress(_UnlimitedError):
                 choices.append(self._unshared(name for value in values for name in self._of_value(value)))
         if not choices:

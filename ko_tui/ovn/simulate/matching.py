@@ -304,13 +304,8 @@ def _true_on_nodes(test: Test) -> Test:
 def _tests_unknown_bits(
     location: FieldLocation, values: tuple[match.Value, ...], scope: Scope, known: Mapping[str, int]
 ) -> bool:
-    """Return whether a comparison looks at bits of the state that are not known. Raises UnknownName.
-
-    A set may match an unknown field whatever members it has now.
-    """
+    """Return whether a comparison looks at bits of the state that are not known. Raises UnknownName."""
     unknown = location.mask & ~known.get(location.key, 0)
-    if scope.unknown and not all(isinstance(value, match.Constant) for value in values):
-        return bool(unknown)
     masks = (mask for value in values for _, mask in scope.constants(value))
     return bool(unknown) and any(mask << location.shift & unknown for mask in masks)
 

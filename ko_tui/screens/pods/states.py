@@ -119,7 +119,7 @@ class StateReader:
                 return
             with foreground(lambda: self._screen.is_in_front), suppress(KoError):  # the other parts report it
                 if rows.read(visible, cancel):
-                    self._screen.report_progress(cancel, None)
+                    self._screen.report_progress(cancel, None if rows.are_needed else survey.cells())
 
     def _read_later(self, part: str, seconds: float) -> None:
         self._waiting[part] = self._screen.set_timer(seconds, partial(self.read, part))

@@ -9,6 +9,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -45,7 +46,8 @@ class DelayedSource:
 
     def run(self, work: Callable[[], T]) -> T:
         """Return the result of work that uses this source. ``round_trips`` is then its longest chain."""
-        with ThreadPoolExecutor(1) as pool:
+        with ThreadPoolExecutor(1) as pool, ExitStack() as cleanup:
+            cleanup.callback(self._release_all)  # also after a timeout, or the pool would never end
             future = pool.submit(work)
             quiet = 0
             while not wait([future], _CHECK_SECONDS).done:
@@ -53,11 +55,13 @@ class DelayedSource:
                 if quiet >= _QUIET_CHECKS:
                     self._advance()
                     quiet = 0
+        return future.result()
+
+    def _release_all(self) -> None:
         with self._lock:
             self._running = -(1 << 30)  # later responses are not held
             for *_, release in self._held:
                 release.set()
-        return future.result()
 
     def timeline(self) -> str:
         """Return a line for each request, with the round trips before it."""

@@ -47,6 +47,10 @@ def limit(cluster: ChangedCluster, key: str) -> str:
         ("to-lport 900 drop ip4.dst == 10.16.0.11 || ip4.dst == 10.16.0.12", "ingress ACL"),
         ("from-lport 900 drop ip4.src == 10.16.0.8/29 && udp", "egress ACL"),
         ("from-lport 900 drop ip4.src == 10.16.0.10 && ip4.dst == 10.16.0.11", "ingress ACL"),
+        ('from-lport 900 drop inport == "ovn-default-ovn-cluster" && tcp', "ingress ACL"),
+        ('to-lport 900 drop outport == "ovn-default-ovn-cluster" && tcp', "egress ACL"),
+        ('from-lport 900 drop inport == "client.default" && ip4.dst == 10.16.0.11', "ingress ACL"),
+        ("to-lport 900 drop ip4.src == $np1.prod.ingress.except.IPv4.0", ""),
         ("to-lport 900 drop ip4.dst == 10.16.0.12", ""),
         ('to-lport 900 drop outport == "client.default"', ""),
         ("to-lport 900 drop ip4.src == $missing", ""),
@@ -79,3 +83,22 @@ def test_a_policy_that_allows_everything_limits_no_traffic(cluster: ChangedClust
     match = f"{AT_API} && ip6.src == $any6 && ip6.src != $none6"
     add_acl(cluster, f"to-lport 2001 allow-related {match}", "np1.prod", is_by_hand=False)
     assert limit(cluster, API) == ""
+
+
+@pytest.mark.parametrize(
+    ("allowed", "expected"), [("tcp", ""), ("tcp.dst == 80", ""), ("tcp.dst == 81", "ingress ACL")]
+)
+def test_an_exception_for_one_pod(cluster: ChangedCluster, allowed: str, expected: str) -> None:
+    add_acl(cluster, "to-lport 900 drop ip4 && tcp.dst == 80")
+    add_acl(cluster, f'to-lport 901 allow outport == "server.default" && {allowed}')
+    assert (limit(cluster, SERVER), limit(cluster, "default/client")) == (expected, "ingress ACL")
+
+
+def test_a_drop_on_another_switch_of_its_vpc(cluster: ChangedCluster) -> None:
+    row = {"direction": "from-lport", "priority": 900, "action": "drop", "match": "ip4.dst == 10.16.0.11"}
+    cluster.insert("ACL", row, ("Logical_Switch", "dhcp-net", "acls"))
+    assert [limit(cluster, key) for key in (SERVER, "default/client", "vpc2/tenant-b")] == [
+        "ingress ACL",
+        "",
+        "",
+    ]

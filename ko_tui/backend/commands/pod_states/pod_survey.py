@@ -36,7 +36,7 @@ from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.model import PORTS, Health
 from ko_tui.backend.commands.status.overview import recent_health
 from ko_tui.backend.commands.status.subjects import StatusScope
-from ko_tui.backend.commands.status.trace_inputs import changed_endpoints
+from ko_tui.backend.commands.status.trace_inputs import TraceInputs, changed_endpoints
 from ko_tui.backend.commands.status.tracing import MAX_FEW
 from ko_tui.backend.model.budget import Budget, has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_subjects
@@ -48,7 +48,7 @@ from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, any_endpoint
 from ko_tui.errors import KoError
-from ko_tui.ovn.ovsdb.database import Table
+from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.util.clock import now
 
 RETRY_SECONDS = 60.0  # until connections are traced again after an error
@@ -79,6 +79,7 @@ class PodSurvey:
         self._steps: NetworkStates = {}
         self._acls: Table | None = None  # from which the policies were named
         self._connections: PodConnections | None = None  # for which the policies were named
+        self._filled_sets: set[str] = set()
         self._pause_until = 0.0
         self._failed_at = 0.0  # a later refresh ends the pause after a failure
 
@@ -221,7 +222,7 @@ class PodSurvey:
         if connections is self._connections and _known_acls(cluster) is self._acls:
             return
         self.traces = EndpointTraces(connections, self.traces.policies, bool(doubts(cluster)))
-        policies = run_check(self._current_policies, cluster, traced, traced.inputs.endpoints)
+        policies = run_check(self._current_policies, cluster, traced, traced.inputs)
         if isinstance(policies, Crash):
             self._fail(crashes=[policies])
             return
@@ -232,22 +233,30 @@ class PodSurvey:
             MAX_PAUSE, PAUSE_FACTOR * (time.thread_time() - cpu_before)
         )
 
-    def _current_policies(
-        self, cluster: Cluster, traced: Traced, endpoints: Sequence[Endpoint]
-    ) -> PoliciesByPort:
-        """Return the policies of all endpoints. With the same ACLs, they change only for pods that were traced."""
-        needed = list(filter(self._is_needed, endpoints))
-        if (
-            traced.earlier is None
-            or traced.earlier is not self._connections
-            or _known_acls(cluster) is not self._acls
-        ):
+    def _current_policies(self, cluster: Cluster, traced: Traced, inputs: TraceInputs) -> PoliciesByPort:
+        """Return the policies of all endpoints. While the same ACLs apply, they change only for retraced pods."""
+        needed = list(filter(self._is_needed, inputs.endpoints))
+        earlier_sets = self._filled_sets
+        self._filled_sets = _filled_sets(inputs.southbound)
+        has_same_acls = _known_acls(cluster) is self._acls and earlier_sets == self._filled_sets
+        if not has_same_acls or traced.earlier is None or traced.earlier is not self._connections:
             return read_policies(cluster, needed)
         known = self.traces.policies
         policies = {port: known[port] for nic in needed if (port := (nic.lsp, nic.uid)) in known}
         if retraced := [nic for nic in needed if nic.key in traced.retraced]:
             policies.update(read_policies(cluster, retraced))
         return policies
+
+
+def _filled_sets(southbound: Database) -> set[str]:
+    """Return the address sets, and the port groups of each switch, that have members. Only their ACLs apply."""
+    columns = {"Address_Set": "addresses", "Port_Group": "ports"}
+    return {
+        row["name"]
+        for table, column in columns.items()
+        for row in southbound.table(table).rows(("name", column))
+        if row[column]
+    }
 
 
 def _known_acls(cluster: Cluster) -> Table | None:

@@ -88,6 +88,12 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         return next((_unread(item.kind, item.reason) for item in failed), None)
 
     @cached_property
+    def unread_services(self) -> Finding | None:
+        """The state of the Services if their endpoints could not be read."""
+        errors = (error for error in self.result.errors if error.is_error and error.source == "EndpointSlice")
+        return next((_unread(error.source, error.reason) for error in errors), None)
+
+    @cached_property
     def foreign_drops(self) -> Mapping[str, Sequence[ForeignDrop]]:
         """By node. The logical flows do not show which packets they affect."""
         by_node: dict[str, list[ForeignDrop]] = {}
@@ -204,7 +210,7 @@ def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: Endpoi
         return []
     findings = checks.findings(endpoint)
     if endpoint.kind == "service":
-        return findings
+        return findings or list(filter(None, [checks.unread_services]))
     if reason := _why_no_port(endpoint, findings, is_past=checks.is_past):
         return [reason]
     findings += traces.findings(endpoint)

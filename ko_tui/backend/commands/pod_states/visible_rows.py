@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -19,11 +20,15 @@ from ko_tui.backend.commands.pod_states.prefetch import prefetch_for_pods
 from ko_tui.backend.commands.status.connection_cache import are_outdated
 from ko_tui.backend.commands.status.tracing import MAX_FEW
 from ko_tui.backend.model.node_limit import MAX_NODES
+from ko_tui.backend.model.simulator import update_simulator
+from ko_tui.backend.model.unread import read_or
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.util.clock import now
 
 SMALL_CLUSTER = 2 * MAX_FEW  # endpoints, up to which all rows take little longer than a page
 RENEW_SECONDS = 20.0  # after which a row that is still visible is checked again
 KEEP_SECONDS = 40.0
+PAUSE_FACTOR = 3  # times the CPU time of a page, after which a change of the database renews it
 
 
 class _Page(NamedTuple):
@@ -31,6 +36,8 @@ class _Page(NamedTuple):
     checks: EndpointChecks
     traces: EndpointTraces
     read_at: float
+    southbound: Database | None
+    pause: float  # seconds; the traces of all pods must make progress too
 
 
 class VisibleRows:
@@ -59,7 +66,8 @@ class VisibleRows:
         """Check the visible rows that have no recent result. Return whether the cells changed. Raises KoError."""
         count = len(self._pages)
         self._pages = self._newer_than(KEEP_SECONDS)
-        known = {(end.key, end.uid) for page in self._newer_than(RENEW_SECONDS) for end in page.endpoints}
+        current = filter(self._is_current, self._newer_than(RENEW_SECONDS))
+        known = {(end.key, end.uid) for page in current for end in page.endpoints}
         # The survey looks up what a pending pod waits for.
         due = [end for end in visible if (end.key, end.uid) not in known and end.phase != "Pending"]
         if due and self.are_needed and (page := self._read_page(due[:MAX_FEW], cancel)):
@@ -71,10 +79,16 @@ class VisibleRows:
         """Return the cells by the keys of the endpoints. The checks of the survey have precedence."""
         whole = self._survey.checks
         cells = {}
-        for endpoints, own, traces, _ in self._newer_than(KEEP_SECONDS):
+        for endpoints, own, traces, *_ in self._newer_than(KEEP_SECONDS):
             checks = own if whole.is_preliminary else whole
             cells.update(pod_cells(endpoints, port_states(endpoints, checks, traces), checks, traces))
         return cells
+
+    def _is_current(self, page: _Page) -> bool:
+        return now() < page.read_at + page.pause or page.southbound is self._southbound()
+
+    def _southbound(self) -> Database | None:
+        return read_or(None, self._cluster.database, "sb")  # the traces report an error
 
     def _newer_than(self, seconds: float) -> list[_Page]:
         return [page for page in self._pages if self.are_needed and now() - page.read_at < seconds]
@@ -85,10 +99,13 @@ class VisibleRows:
             return None
         if self._cluster.live:
             prefetch_for_pods(self._cluster, cancel)
+        cpu_before = time.thread_time()
         few = FewEndpoints(self._cluster, endpoints, inventory, max_nodes=MAX_NODES, enters_pods=False)
         checks = self._survey.checks
         if checks.is_preliminary:
             checks = few.check()
+        update_simulator(self._cluster, cancel)
         traces = few.trace(checks, cancel)
         raise_if_cancelled(cancel)
-        return _Page(endpoints, checks, traces, now())
+        pause = PAUSE_FACTOR * (time.thread_time() - cpu_before)
+        return _Page(endpoints, checks, traces, now(), self._southbound(), pause)

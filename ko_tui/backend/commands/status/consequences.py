@@ -224,17 +224,23 @@ def _other_state(failure: FailedPodConnection) -> tuple[Severity, str]:
 
 
 def unverified_states(connections: PodConnections) -> dict[str, Finding]:
-    """Return a state for each pod with connections whose result is decided outside OVN.
+    """Return a state for each pod with connections whose result is decided outside OVN, or could not be read.
 
     The API server alone does not count: if it is outside the cluster, that would mark every pod.
     """
     names: dict[str, list[str]] = {}
+    unread = {pod: check.reasons.get(pod, "") for check in connections.checks for pod in check.unread_pods}
     for check in connections.checks:
         for pod in check.unknown_pods:
-            if check.target != "api" or pod in names:
+            if check.target != "api" or pod in names or pod in unread:
                 names.setdefault(pod, []).append(tr(TARGET_NAMES[check.target]))
     title = N_("not checked: {names}")
     return {
-        pod: Finding(Severity.INFO, UNVERIFIED, tr(title, names=join(", ", each)))
+        pod: Finding(
+            Severity.UNKNOWN if pod in unread else Severity.INFO,
+            UNVERIFIED,
+            tr(title, names=join(", ", each)),
+            unread.get(pod, ""),
+        )
         for pod, each in names.items()
     }

@@ -202,7 +202,7 @@ class _Targets:
         if not pods:
             return TargetCheck(target)
         request = TraceRequest(EVERY_SOURCE, destination.key, protocol, dst_port=port)
-        with step(N_("connections: {done:,} of {count:,} traced")) as counter:
+        with step(N_("tracing the connections of {count:,} pods"), len(pods)) as counter:
             results = list(
                 self._tracer.results(request, self._tracer.roster.mask(pods), destination, counter.update)
             )

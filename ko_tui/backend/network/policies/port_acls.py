@@ -7,9 +7,9 @@ switch on which the group has a port; only their matches limit them to its membe
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from functools import cache, partial
-from itertools import groupby
+from itertools import groupby, product
 from operator import attrgetter
 from typing import NamedTuple
 
@@ -19,12 +19,20 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.network.policies.acls import DIRECTIONS, DROPS, TrafficDirection, address_sets_in
 from ko_tui.backend.network.policies.written_rows.acls import AclRule, is_by_hand
 from ko_tui.ovn.addresses import ip_field, packed
-from ko_tui.ovn.language.match import AddressSet, Compare, Expression, PortGroup, terms
+from ko_tui.ovn.language.match import (
+    AddressSet,
+    Compare,
+    Expression,
+    FieldRef,
+    PortGroup,
+    field_name_of,
+    terms,
+)
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.simulate.flow_index import FlowIndex
-from ko_tui.ovn.simulate.matching import Scope, Test, all_of, compile_match, never
+from ko_tui.ovn.simulate.matching import Scope, Test, all_of, any_of, compile_match, never
 from ko_tui.ovn.simulate.packet_state import EMPTY, Eth, State
 from ko_tui.ovn.simulate.southbound import Datapath, Port, parse_mac
 from ko_tui.util.regex import regex
@@ -33,6 +41,7 @@ _ETHERNET_TYPES = {"ip4": Eth.IP, "ip6": Eth.IPV6}
 # OVN does not allow || next to && without parentheses, so this term applies to the whole match (ovn-sb(5)).
 _AT_GROUP = regex(r"(inport|outport) == @([\w.]+)(?: &&|$)")
 _FOR_SOME_PORTS = regex(r" && (?:tcp|udp|sctp)\.dst == \d+$")
+_PROTOCOL = regex(r"\b(?:tcp|udp|sctp|icmp)")
 
 
 class AttachedAcl(Struct, frozen=True, eq=False):
@@ -43,12 +52,18 @@ class AttachedAcl(Struct, frozen=True, eq=False):
     group: str
     is_by_hand: bool
 
+    @property
+    def stage(self) -> tuple[str, bool]:
+        return self.rule.direction, self.rule.after_lb
+
+    @property
+    def rank(self) -> tuple[int, int]:
+        return self.rule.tier, -self.rule.priority
+
 
 class _Rule(NamedTuple):
     """An ACL with tests for whether it matches all of a port's packets, and whether it drops some."""
 
-    stage: tuple[str, bool]
-    rank: tuple[int, int]
     acl: AttachedAcl
     matches_all: Test
     drops_some: Test
@@ -62,7 +77,12 @@ class PortAcls:
         self._rows = northbound.table("ACL")
         self._of_groups = _acls_by_name(northbound, "Port_Group")
         self._of_switches = _acls_by_name(northbound, "Logical_Switch")
+        rows = self._rows.rows(("action", "external_ids"))
+        self._manual_drops = frozenset(
+            row["_uuid"] for row in rows if row["action"] in DROPS and is_by_hand(row)
+        )
         self._attached = cache(self._read)
+        self._on_switch = cache(self._acls_on)
         self._filters = cache(self._new_filters)
 
     def groups(self, nic: Endpoint) -> Sequence[str]:
@@ -80,18 +100,30 @@ class PortAcls:
             yield from ((port_filter.direction, acl) for acl in port_filter.drops(nic, port, groups))
 
     def _read(self, uuid: str, group: str) -> AttachedAcl | None:
-        """Return an ACL, unless it plainly allows only some ports, as most do. Parsing takes much longer."""
         row = self._rows.get(uuid)
-        if row is None or (row["action"] not in DROPS and _FOR_SOME_PORTS.search(row["match"])):
-            return None
-        return AttachedAcl(uuid, AclRule.of_row(row), group, is_by_hand(row))
+        return AttachedAcl(uuid, AclRule.of_row(row), group, is_by_hand(row)) if row else None
 
     def _new_filters(self, switch: Datapath) -> list[_Filter]:
+        """Return the filters of a switch, and those of the hand-made drops on other switches of its routers."""
+        scope = self._flows.scope(switch)
+        own = self._acls_on(switch, self._rows)
+        others = _routed_switches(switch) if self._manual_drops else ()
+        distant = [acl for other in others for acl in self._on_switch(other, self._manual_drops)]
+        uplinks = [f'"{port.name}"' for port in switch.ports.values() if port.type]
+        filters = []
+        for direction in DIRECTIONS:
+            filters.append(
+                _Filter(direction, scope, (acl for acl in own if _concerns(acl, direction, uplinks)))
+            )
+            if by_address := [acl for acl in distant if _tests_address(acl, direction)]:
+                filters.append(_Filter(direction, scope, by_address))
+        return filters
+
+    def _acls_on(self, switch: Datapath, uuids: Container[str]) -> list[AttachedAcl]:
         groups = {group for groups in self._flows.groups_of(switch).values() for group in groups}
-        acls = [self._attached(uuid, "") for uuid in self._of_switches.get(switch.name, ())]
-        for group in sorted(groups):
-            acls += (self._attached(uuid, group) for uuid in self._of_groups.get(group, ()))
-        return [_Filter(direction, self._flows.scope(switch), filter(None, acls)) for direction in DIRECTIONS]
+        attached = [(uuid, "") for uuid in self._of_switches.get(switch.name, ())]
+        attached += ((uuid, group) for group in sorted(groups) for uuid in self._of_groups.get(group, ()))
+        return [acl for uuid, group in attached if uuid in uuids and (acl := self._attached(uuid, group))]
 
 
 class _Filter:
@@ -102,29 +134,43 @@ class _Filter:
         fields = {layer: f"{layer}.{direction.local}" for layer in ("eth", *_ETHERNET_TYPES)}
         self._keys = {layer: scope.symbols[name].key or name for layer, name in fields.items()}
         known = dict.fromkeys((direction.port_field, "eth.type", *self._keys.values()), -1)
-        self._rule_of = cache(partial(_compiled, *scope.partial(known)))
+        self._must, may = scope.partial(known)
+        self._rule_of = cache(partial(_compiled, self._must, may))
+        self._exemption = cache(self._new_exemption)
         self._by_group: dict[str, list[AttachedAcl]] = defaultdict(list)  # "" has those for any port
         for acl in acls:
-            if acl.rule.direction == direction.acl_direction:
-                term = _AT_GROUP.match(acl.rule.match)
-                self._by_group[term[2] if term and term[1] == direction.port_field else ""].append(acl)
-            elif _selects_by_address(acl.rule.match, fields.values()):
-                self._by_group[""].append(acl)
+            term = _AT_GROUP.match(acl.rule.match)
+            self._by_group[term[2] if term and term[1] == direction.port_field else ""].append(acl)
         self._dropping = {name for name, own in self._by_group.items() if any(acl.rule.drops for acl in own)}
         self._stages = cache(self._new_stages)
 
     def drops(self, nic: Endpoint, port: Port, groups: Iterable[str]) -> Iterator[AttachedAcl]:
-        for stage in self._stages(("", *filter(self._by_group.__contains__, groups))):
-            for address in nic.ips:
-                yield from _reached_drops(stage, self._packet(nic, port, address))
+        own = ("", *filter(self._by_group.__contains__, groups))
+        for stage, address in product(self._stages(own), nic.ips):
+            packet = self._packet(nic, port, address)
+            yield from (acl for acl in _reached_drops(stage, packet) if not self._exemption(acl, own)(packet))
+
+    def _new_exemption(self, drop: AttachedAcl, groups: tuple[str, ...]) -> Test:
+        """Return a test for whether an earlier ACL allows the protocol or port that a drop is limited to."""
+        tree = parse_or_none(drop.rule.match, self._must.version)
+        if tree is None or not _PROTOCOL.search(drop.rule.match):
+            return never
+        given = {*terms(tree), *(FieldRef(field_name_of(term).partition(".")[0]) for term in terms(tree))}
+        acls = (
+            acl for group in groups for acl in self._by_group[group] if acl.rule.action.startswith("allow")
+        )
+        earlier = (acl.rule.match for acl in acls if acl.stage == drop.stage and acl.rank < drop.rank)
+        return any_of(_test(match, self._must, given) for match in earlier if _PROTOCOL.search(match))
 
     def _new_stages(self, groups: tuple[str, ...]) -> list[list[_Rule]]:
         """Return the rules for the members of some groups, in their order within each stage of the pipeline."""
         if self._dropping.isdisjoint(groups):
             return []
         rules = (self._rule_of(acl) for group in groups for acl in self._by_group[group])
-        ordered = sorted(filter(None, rules), key=attrgetter("stage", "rank", "acl.group", "acl.uuid"))
-        return [list(stage) for _, stage in groupby(ordered, attrgetter("stage"))]
+        ordered = sorted(
+            filter(None, rules), key=attrgetter("acl.stage", "acl.rank", "acl.group", "acl.uuid")
+        )
+        return [list(stage) for _, stage in groupby(ordered, attrgetter("acl.stage"))]
 
     def _packet(self, nic: Endpoint, port: Port, address: str) -> State:
         family = ip_field(address)
@@ -141,28 +187,45 @@ def _acls_by_name(northbound: Database, table: str) -> dict[str, Sequence[str]]:
     return {row["name"]: many(row["acls"]) for row in northbound.table(table).rows(("name", "acls"))}
 
 
-def _selects_by_address(match: str, fields: Iterable[str]) -> bool:
-    """Return whether an ACL applies at every port of the other end, and tests one of these address fields."""
-    return "inport" not in match and "outport" not in match and any(field in match for field in fields)
+def _routed_switches(switch: Datapath) -> set[Datapath]:
+    routers = {port.peer.datapath for port in switch.ports.values() if port.peer}
+    return {port.peer.datapath for router in routers for port in router.ports.values() if port.peer} - {
+        switch
+    }
+
+
+def _concerns(acl: AttachedAcl, direction: TrafficDirection, uplinks: Iterable[str]) -> bool:
+    """Return whether an ACL applies at a port, or singles out its packets where they enter or leave the switch."""
+    if acl.rule.direction == direction.acl_direction:
+        return True
+    if acl.group and not acl.is_by_hand:  # a policy is named for the pods that it selects
+        return False
+    return _tests_address(acl, direction) or any(port in acl.rule.match for port in uplinks)
+
+
+def _tests_address(acl: AttachedAcl, direction: TrafficDirection) -> bool:
+    return any(f"{layer}.{direction.local}" in acl.rule.match for layer in ("eth", *_ETHERNET_TYPES))
 
 
 def _compiled(must: Scope, may: Scope, acl: AttachedAcl) -> _Rule | None:
     """Return the rule of an ACL; None if it decides about no port as a whole and drops nothing."""
     rule = acl.rule
+    if not rule.drops and _FOR_SOME_PORTS.search(rule.match):  # as most are; parsing takes much longer
+        return None
     matches_all = _test(rule.match, must)
     drops_some = _test(rule.match, may) if rule.drops else never
     if matches_all is never and drops_some is never:
         return None
-    return _Rule((rule.direction, rule.after_lb), (rule.tier, -rule.priority), acl, matches_all, drops_some)
+    return _Rule(acl, matches_all, drops_some)
 
 
-def _test(match: str, scope: Scope) -> Test:
-    """Compile a match. OVN ignores one that is invalid, or names an address set that does not exist."""
+def _test(match: str, scope: Scope, given: Container[Expression] = ()) -> Test:
+    """Compile a match, without the ``given`` terms. OVN ignores one that is invalid, or names a missing address set."""
     tree = parse_or_none(match, scope.version)
     if tree is None or None in map(scope.address_set, address_sets_in(match)):
         return never
     tests = []
-    for term in sorted(terms(tree), key=_has_set):
+    for term in sorted((term for term in terms(tree) if term not in given), key=_has_set):
         tests.append(compile_match(term, scope))
         if tests[-1] is never:  # so large sets are rarely parsed
             break
@@ -177,7 +240,7 @@ def _reached_drops(rules: Sequence[_Rule], packet: State) -> Iterator[AttachedAc
     """Yield the drops of one stage that some packets reach. Among equal priorities, any ACL may decide."""
     last: _Rule | None = None
     for rule in rules:
-        if last and rule.rank != last.rank:
+        if last and rule.acl.rank != last.acl.rank:
             if last.acl.rule.action != "pass":
                 return
             if rule.acl.rule.tier == last.acl.rule.tier:
