@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 
 import pytest
 
@@ -274,6 +275,24 @@ def test_the_check_of_a_node_reads_all_chains_only_to_prove_a_fault(flushed: str
         problems = list(_nat_problems(Stack(Model(None), "node", "", 4), NodeKernel("node", "node")))
     assert [problem.chain for problem in problems] == flushed.split()
     assert any(run.tool.endswith("-save") for run in network.runs) == bool(flushed)
+
+
+def test_the_rules_of_a_dormant_table_give_no_verdict() -> None:
+    with linux_network() as network:
+        network.change(ONE_SERVICE + "nft 'add table ip nat { flags dormant; }'")
+        assert outcome(network.predict(TO_SERVICE, netns="")) == "unread"
+
+
+def test_chains_that_are_deleted_during_a_listing_hide_no_other() -> None:
+    delete = "{ echo '*nat'; seq -f '-X KUBE-SEP-%016g' 50; echo COMMIT; } | iptables-restore -n 2>/dev/null"
+    *python, script = LIST_NAT_CHAINS
+    script = script.replace(
+        "f.read(65536)", f"(kind == 4 and subprocess.run({delete!r}, shell=True), f.read(65536))[1]"
+    )
+    with linux_network() as network:
+        network.change(ONE_SERVICE)
+        listing = network.change(shlex.join((*python, script, "iptables-nft", "common")))
+    assert f"-A {ENDPOINT} " in listing, "the whole table"
 
 
 def test_a_chain_that_cannot_be_read_is_not_empty() -> None:

@@ -22,7 +22,7 @@ _TRANSPORT_FIELDS = {(0, 2), (0, 4), (2, 2), (13, 1)}  # the offset and length o
 
 
 class ListedTable(NamedTuple):
-    """A table that is not dormant. It ``needs_nft`` if it has a rule that iptables has not written."""
+    """A table. It ``needs_nft`` if it has a rule that iptables has not written."""
 
     family: str
     name: str
@@ -30,20 +30,25 @@ class ListedTable(NamedTuple):
 
 
 def parse_nft_tables(text: str) -> list[ListedTable]:
-    """Return the tables in the output of the script LIST_NFT_TABLES. Raises ValueError."""
+    """Return the active tables in the output of the script LIST_NFT_TABLES. Raises ValueError."""
     reply, _, rest = text.partition("\n")
     foreign = set()
     for number, name, *loads in map(str.split, rest.splitlines()):
         family = _FAMILIES.get(int(number), "ip")
         if not are_of_iptables(family, loads):
             foreign.add((family, name))
-    return [ListedTable(*table, table in foreign) for table in _active_tables(bytes.fromhex(reply))]
+    return [ListedTable(*table, table in foreign) for table in _tables(bytes.fromhex(reply))]
+
+
+def parse_dormant_tables(text: str) -> list[tuple[str, str]]:
+    """Return the family and name of the other tables, which see no packets. Raises ValueError."""
+    return list(_tables(bytes.fromhex(text.partition("\n")[0]), is_dormant=True))
 
 
 def with_only_names(line: str, rename: Callable[[str], str]) -> str:
     """Return a line of that output with its tables renamed, and without any other data. Raises ValueError."""
     if " " not in line:
-        tables = _active_tables(bytes.fromhex(line))
+        tables = _tables(bytes.fromhex(line))
         return b"".join(_table_message(family, rename(name)) for family, name in tables).hex()
     number, name, *loads = line.split()
     family = _FAMILIES.get(int(number), "ip")
@@ -62,13 +67,13 @@ def _table_message(family: str, name: str) -> bytes:
     return _HEADER.pack(_HEADER.size + len(attribute), _NEW_TABLE, number) + attribute
 
 
-def _active_tables(reply: bytes) -> Iterator[tuple[str, str]]:
+def _tables(reply: bytes, *, is_dormant: bool = False) -> Iterator[tuple[str, str]]:
     while len(reply) >= _HEADER.size:
         length, kind, family = _HEADER.unpack_from(reply)
         if kind == _ERROR or length < _HEADER.size:
             raise ValueError("NFT_MSG_GETTABLE")
         attributes = _attributes(reply[_HEADER.size : length])
-        if kind == _NEW_TABLE and not int.from_bytes(attributes.get(2, b"")) & 1:
+        if kind == _NEW_TABLE and bool(int.from_bytes(attributes.get(2, b"")) & 1) is is_dormant:
             if 1 not in attributes:
                 raise ValueError("NFTA_TABLE_NAME")
             yield _FAMILIES.get(family, str(family)), attributes[1].rstrip(b"\0").decode(errors="replace")

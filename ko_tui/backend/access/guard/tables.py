@@ -130,7 +130,8 @@ LIST_NFT_TABLES = (
 )
 # This lists a part of the table nat, where kube-proxy has a chain for each Service and endpoint. Its arguments are the
 # program and a start. COMMON_CHAINS lists all other chains, by NFT_MSG_GETCHAIN (4), or the whole table if
-# that takes less time. The chain of a Service lists itself and those below it, up to 500. A name reaches iptables only
+# that takes less time, or if a change has interrupted the dump (NLM_F_DUMP_INTR), which may then lack chains.
+# The chain of a Service lists itself and those below it, up to 200. A name reaches iptables only
 # as the value of an option. Two lines follow: the expressions as above, and the prefixes of the omitted chains.
 SERVICE_CHAIN = "KUBE-(?:SVC|SVL|SEP|EXT|XLB|FW)-[A-Z0-9]{16}"
 COMMON_CHAINS = "common"
@@ -143,13 +144,14 @@ LIST_NAT_CHAINS = (
     'dump = lambda kind, c: s.send(struct.pack("IHH8xB3xHH4sHH256s", size := 288 if c else 28, '
     '2560 + kind, 769, ip, 8, 1, b"nat", 260, 2, c)[:size]) and b"".join(iter(lambda: f.read(65536), None)); '
     f'names = start == b"{COMMON_CHAINS}" and '
-    r're.findall(rb"(?s)\x01\0nat\0(?:\x0c\0\x02\0.{8})?..\x03\0([^\0]+)", dump(4, b"")) or []; '
+    r'not re.search(rb"\x03[\n\0]\x12\0{5}", d := dump(4, b"")) and '
+    r're.findall(rb"(?s)\x01\0nat\0(?:\x0c\0\x02\0.{8})?..\x03\0([^\0]+)", d) or []; '
     "todo = [c for c in names if not service.fullmatch(c)]; "
     'todo = service.findall(start) or len(todo) * 20 < len(names) and todo or [b""]; '
     'out = [(text := subprocess.check_output([sys.argv[1], "-t", "nat", "-v", '
     'b"--list-rules" + (c and b"=" + c)]), '
     'service.fullmatch(c) and todo.extend({*re.findall(b"-[jg] (%s)" % service.pattern, text)} - {*todo}), '
-    "len(todo) > 500 and sys.exit(1))[0] for c in todo]; "
+    "len(todo) > 200 and sys.exit(1))[0] for c in todo]; "
     "sys.stdout.buffer.writelines(out); "
     f"print(*{{load.hex() for c in todo for load in re.findall({_LOADS}, dump(7, c))}}); "
     "print(*{c[:-16].decode() for c in {*names} - {*todo} if todo[0]})",

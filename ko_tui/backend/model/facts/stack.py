@@ -35,7 +35,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.linux import listings
 from ko_tui.ovn.linux.ipsets import IpSet, parse_ipsets
 from ko_tui.ovn.linux.netfilter import Table, parse_tables
-from ko_tui.ovn.linux.netlink import ListedTable, parse_nft_tables
+from ko_tui.ovn.linux.netlink import ListedTable, parse_dormant_tables, parse_nft_tables
 from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route, best_route, find_route, parse_routes
@@ -260,6 +260,9 @@ class Stack(Struct, frozen=True):
         return is_listed or may_have_legacy(self.run, self.family)
 
     def _chains_of_table(self, name: str) -> Iterator[BaseChain]:
+        if (self._nft_family, name) in self._read_listing(parse_dormant_tables):
+            # iptables 1.8.9 prints its rules as usual.
+            raise UnreadError(tr("The table {name} of iptables is dormant.", name=name), node=self.node)
         common = self._common_chains() if name == "nat" else ()
         for table in common or self._tables_as_loaded(name):
             if isinstance(table, Table) and table.omitted:
@@ -303,11 +306,12 @@ class Stack(Struct, frozen=True):
 
     def _listed_tables(self, inspected: str = "") -> Sequence[ListedTable]:
         """Return all tables of nftables. On a node, the rules of the large table nat are ``inspected`` separately."""
+        return self._read_listing(parse_nft_tables, inspected)
+
+    def _read_listing(self, parse: Callable[[str], Sequence[T]], inspected: str = "") -> Sequence[T]:
         of_node = ("nat",) if inspected == "nat" else _WITHOUT_NAT
         try:
-            return self._read(
-                parse_nft_tables, *LIST_NFT_TABLES, ",".join(IPTABLES_TABLES if self.netns else of_node)
-            )
+            return self._read(parse, *LIST_NFT_TABLES, ",".join(IPTABLES_TABLES if self.netns else of_node))
         except UnreadError as error:
             if NO_NFTABLES in error.reason:
                 return ()
