@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
 INTERVALS = {"visible": 0.5, "ports": 0.5, "findings": 10.0, "connections": 1.0}
+PAINT_SECONDS = 0.3
 RETRY_SECONDS = 60.0
 LOGIN_RETRY_SECONDS = 5.0
 RELOAD_SECONDS = 30.0  # at least, between two loads after a login: each lists all pods
@@ -144,7 +145,7 @@ class StateReader:
     def _finished(self, part: str) -> None:
         self._reload_after_login()
         if part == "visible" and part not in self.parts_read:
-            self.read("ports")
+            self._read_all_rows()
         elif part == "ports" and part not in self.parts_read:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:
@@ -153,6 +154,13 @@ class StateReader:
         self.parts_read.add(part)
         if self._repeats(part):
             self._read_later(part, INTERVALS[part])
+
+    def _read_all_rows(self) -> None:
+        """Begin the work on all rows, which would delay the painting of the visible ones."""
+        if self._visible_rows is not None and self._visible_rows.cells():
+            self._read_later("ports", PAINT_SECONDS)
+        else:
+            self.read("ports")
 
     def _repeats(self, part: str) -> bool:
         is_live = self._screen.session is not None and self._screen.session.live
