@@ -148,14 +148,15 @@ def test_a_pod_behind_a_drop_of_its_whole_group_has_no_tick(
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("source", ["10.16.0.11", "198.51.100.9"])
 def test_the_first_port_of_a_group_brings_its_acls(
-    running_lab: RunningLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
+    source: str, running_lab: RunningLab, session: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pod_survey, "MAX_PAUSE", 0.0)
     nbctl = running_lab.cluster.nbctl
     nbctl(
         "--wait=hv",
-        *shlex.split("pg-add own -- acl-add own to-lport 3100 'ip4.src == 10.16.0.11 && sctp' drop"),
+        *shlex.split(f"pg-add own -- acl-add own to-lport 3100 'ip4.src == {source} && sctp' drop"),
     )
     try:
         survey = surveyed(session)

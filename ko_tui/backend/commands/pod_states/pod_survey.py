@@ -79,6 +79,7 @@ class PodSurvey:
         self._steps: NetworkStates = {}
         self._acls: Table | None = None  # from which the policies were named
         self._connections: PodConnections | None = None  # for which the policies were named
+        self._southbound: Database | None = None
         self._filled_sets: set[str] = set()
         self._pause_until = 0.0
         self._failed_at = 0.0  # a later refresh ends the pause after a failure
@@ -219,7 +220,9 @@ class PodSurvey:
             self._fail(not_checked=connections.not_checked, crashes=connections.crashes)
             return
         self.read_at["connections"] = max(traced.confirmed_at, self.read_at.get("connections", 0.0))
-        if connections is self._connections and _known_acls(cluster) is self._acls:
+        has_same_sets = self._southbound is not None and traced.inputs.has_tables_of(self._southbound)
+        self._southbound = traced.inputs.southbound
+        if connections is self._connections and has_same_sets and _known_acls(cluster) is self._acls:
             return
         self.traces = EndpointTraces(connections, self.traces.policies, bool(doubts(cluster)))
         policies = run_check(self._current_policies, cluster, traced, traced.inputs)
@@ -229,9 +232,8 @@ class PodSurvey:
         self.traces = replace(self.traces, policies=policies)
         self._connections = connections
         self._acls = _known_acls(cluster)
-        self._pause_until = time.monotonic() + min(
-            MAX_PAUSE, PAUSE_FACTOR * (time.thread_time() - cpu_before)
-        )
+        seconds = time.thread_time() - cpu_before
+        self._pause_until = time.monotonic() + min(MAX_PAUSE, PAUSE_FACTOR * seconds)
 
     def _current_policies(self, cluster: Cluster, traced: Traced, inputs: TraceInputs) -> PoliciesByPort:
         """Return the policies of all endpoints. While the same ACLs apply, they change only for retraced pods."""
@@ -239,7 +241,7 @@ class PodSurvey:
         earlier_sets = self._filled_sets
         self._filled_sets = _filled_sets(inputs.southbound)
         has_same_acls = _known_acls(cluster) is self._acls and earlier_sets == self._filled_sets
-        if not has_same_acls or traced.earlier is None or traced.earlier is not self._connections:
+        if not has_same_acls or (traced.earlier or traced.connections) is not self._connections:
             return read_policies(cluster, needed)
         known = self.traces.policies
         policies = {port: known[port] for nic in needed if (port := (nic.lsp, nic.uid)) in known}

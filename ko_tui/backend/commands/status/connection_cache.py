@@ -45,9 +45,7 @@ from ko_tui.util.clock import now
 
 PAUSE_FACTOR = 9  # after tracing, wait this many times its CPU time, so that it takes a tenth of a core
 FREE_SECONDS = 1.0  # of CPU time, after which no pause is needed: refreshes are further apart
-MAX_SECONDS = (
-    600.0  # after which any change traces all pods: learned addresses, for example, are not compared
-)
+MAX_SECONDS = 600.0  # after which any change traces all pods, since not every input is compared
 STRICT_SECONDS = 60.0  # between traces in strict mode, where each change means a download
 
 
@@ -250,9 +248,8 @@ def _with_all_traced(
 
 def _with_connections(cluster: Cluster, traced: Traced, connections: PodConnections) -> Traced:
     problems = list(traced.inputs.problems) if traced.inputs else []
-    is_reliable = not (
-        connections.crashes or doubts(cluster)
-    )  # doubts can end without a change of the tables
+    # Doubts can end without a change of the tables.
+    is_reliable = not (connections.crashes or doubts(cluster))
     return replace(
         traced,
         connections=with_problems(connections, CheckResult(problems)),
