@@ -154,11 +154,8 @@ def _own_subjects(model: Model, end: Endpoint) -> Iterator[Subject]:
     """Yield the port of an endpoint, its node and its gateways."""
     if not end.node or end.phase in ENDED_PHASES:
         return
-    ports = (
-        end,
-        read_or(None, nic_of_port, model, f"{NODE_PORT}{end.node}"),
-    )  # the node's checks report an error
-    yield from (Nic.of(nic) for nic in ports if nic and needs_port(nic))
+    node_port = read_or(None, nic_of_port, model, f"{NODE_PORT}{end.node}")  # its checks report an error
+    yield from (Nic.of(nic) for nic in (end, node_port) if nic and needs_port(nic))
     yield from (NodeSubject.named(end.node), NodeDrops(end.node, end.node))
     if end.switch:
         yield SubnetGateway.named(Subnet, end.switch)

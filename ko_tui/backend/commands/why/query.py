@@ -215,7 +215,12 @@ def _worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) 
     worst = min(keys, key=lambda key: RANK[states[key].severity if key in states else Severity.UNKNOWN])
     if worst in states and states[worst].severity in PASSED:
         frontend.note(
-            tr("{name} has {count} pods, all healthy; showing {pod}.", name=name, count=len(keys), pod=worst)
+            tr(
+                "no problem found in the {count} pods of {name}; showing {pod}.",
+                name=name,
+                count=len(keys),
+                pod=worst,
+            )
         )
         return worst
     frontend.note(
