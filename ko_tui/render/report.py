@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Protocol
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.backend.commands.status.connections import TARGET_NAMES
+from ko_tui.backend.commands.status.connections import STEP_NAMES
 from ko_tui.backend.model.finding import NOTES, PASSED, Finding, Severity, causes_first, is_consequence
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, padded
+from ko_tui.render.lines import BLANK, Line, padded, table_lines
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Page
 from ko_tui.util.escaping import visible
@@ -103,17 +103,28 @@ def step_lines(steps: Sequence[Finding], width: int) -> list[Line]:
     rows = [_as_row(step) for step in steps]
     passed = [row for row in rows if row.severity in PASSED]
     title_width = max((cell_len(row.title) for row in passed), default=0)
-    others = [row for row in rows if row.severity not in PASSED]
+    others = dict.fromkeys(row for row in rows if row.severity not in PASSED)
     return [
         *(line for row in passed for line in _passed_lines(row, padded(row.title, title_width))),
-        *report_lines(others, width, show_passed=True, in_order=True),
+        *(line for row in others for line in (*finding_lines(row, width), *_record_lines(row))),
     ]
+
+
+def _record_lines(step: Finding) -> list[Line]:
+    """Return the records of a NIC side by side."""
+    if step.key != "pod.records":
+        return []
+    rows = [
+        [tr(source), *(visible(value) or "-" for value in values)]
+        for source, *values in step.facts["records"]
+    ]
+    return [[(" " * 10, ""), *line] for line in table_lines(["", *map(tr, step.facts["columns"])], rows)]
 
 
 def _as_row(step: Finding) -> Finding:
     if step.key != "pod.unverified":
         return step
-    return Finding(Severity.SKIPPED, step.key, tr(TARGET_NAMES[step.facts["target"]]), step.evidence)
+    return Finding(Severity.SKIPPED, step.key, tr(STEP_NAMES[step.facts["target"]]), step.evidence)
 
 
 def _check_lines(check: Finding, width: int, location: str) -> list[Line]:
@@ -123,7 +134,7 @@ def _check_lines(check: Finding, width: int, location: str) -> list[Line]:
 
 
 def _passed_lines(check: Finding, title: str) -> list[Line]:
-    outcome = Outcome.ALLOWED if check.key == "pod.traced" else Outcome.DELIVERED
+    outcome = Outcome(check.facts["outcome"]) if check.key == "pod.traced" else Outcome.DELIVERED
     evidence = check.evidence
     if check.severity is Severity.SKIPPED:
         outcome = Outcome.NOT_CHECKED

@@ -11,6 +11,7 @@ from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
 from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints
 from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests, vpcs
 from ko_tui.backend.network.subnets.refusals import check as refusals
+from ko_tui.backend.network.subnets.refusals import plugin
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.i18n import N_
 
@@ -26,6 +27,7 @@ __all__ = [
     "load_balancer_pods",
     "lost_endpoints",
     "manifests",
+    "plugin",
     "readiness",
     "references",
     "refusals",

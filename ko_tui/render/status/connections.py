@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from ko_tui.backend.commands.status.connections import (
     TARGET_NAMES,
+    NodeConnection,
     PodConnections,
     TargetCheck,
     describe_counts,
@@ -13,7 +14,9 @@ from ko_tui.backend.commands.status.connections import (
 )
 from ko_tui.backend.commands.status.pingers import PingCount
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import N_, join, tr
+from ko_tui.render.finding import note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line, Piece, padded, section, with_unknown
 from ko_tui.render.status.signs import is_problem, sign
@@ -71,6 +74,7 @@ def connection_lines(
         ]
         for check in connections.checks
     ]
+    lines += _node_lines(connections.nodes, width)
     if connections.not_checked:
         text = one_line(
             tr("Gateways, DNS and the API server were not checked: {why}", why=connections.not_checked)
@@ -80,6 +84,24 @@ def connection_lines(
         rows = wrapped(describe_unread_pods(pods_not_read), max(20, width - 2))
         lines += [[(f" {row}", "dim")] for row in rows]
     return section(tr(" CONNECTIONS FROM PODS"), lines)
+
+
+def _node_lines(connections: Sequence[NodeConnection], width: int) -> Iterator[Line]:
+    """Yield how many of the whole connections work, and why others were not checked."""
+    if not connections:
+        return
+    count = sum(item.outcome in (Outcome.DELIVERED, Outcome.ALLOWED) for item in connections)
+    state = "warning" if any(item.failure for item in connections) else "info"
+    text = tr("{count:,} of {total:,} nodes pass a whole connection", count=count, total=len(connections))
+    yield [
+        (" ", ""),
+        sign("ok" if count == len(connections) else state),
+        (f" {padded('OpenFlow', 12)}", ""),
+        (text, "dim"),
+    ]
+    for item in connections:
+        if item.outcome is Outcome.NOT_CHECKED:
+            yield from note_lines(tr("{name}: {text}", name=item.node, text=item.why), width)
 
 
 def _line_state(check: TargetCheck) -> str:

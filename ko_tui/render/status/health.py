@@ -11,7 +11,8 @@ from rich.cells import cell_len
 from ko_tui.backend.commands.status.model import TUNNELS
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import MAX_NAMES
-from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
@@ -83,6 +84,9 @@ def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
 
 
 def _not_checked(health: Health) -> Iterator[str]:
+    followed = health.connections.nodes if health.connections else ()
+    if nodes := [item.node for item in followed if item.outcome is Outcome.NOT_CHECKED]:
+        yield tr("a whole connection on {nodes}", nodes=abbreviate(nodes, 2))
     if health.not_checked:
         yield tr("OVN rows of {kinds}", kinds=join(", ", (kinds for kinds, _ in health.not_checked)))
     if any(node.flows and node.node not in health.drop_counters for node in health.chassis):

@@ -14,9 +14,11 @@ from functools import partial
 
 from tests.support.generated_faults.grades import WRONG
 from tests.support.generated_faults.large_services import LargeServicesLab
+from tests.support.generated_faults.pod_health import HealthResult
 from tests.support.generated_faults.scenarios import SCENARIOS, State, generate
-from tests.support.generated_faults.states import Result, judge
+from tests.support.generated_faults.states import Result, judge, judge_why_and_status
 from tests.support.lab.places import LabFailed
+from tests.support.lab.running import RunningLab
 
 MAX_UNCHECKED, MIN_NAMED, MIN_LOCATED = 0.05, 0.9, 0.95
 _MIN_STATES_PER_LAB = 20
@@ -31,11 +33,15 @@ def main(words: list[str]) -> int:
     with ProcessPoolExecutor(labs) as pool:
         shares = pool.map(partial(_run, options), [numbers[first::labs] for first in range(labs)])
         results = sorted((result for share in shares for result in share), key=lambda result: result.number)
-    traces = [result for result in results if not result.is_probe]
-    print(f"\n{len(traces)} of {len(numbers)} states judged in {time.monotonic() - started:.0f} s")
-    goals = [len(traces) == len(numbers), _summarize_traces(traces)]
-    if not options.no_probe:
-        goals.append(_summarize_probes([result for result in results if result.is_probe]))
+    count = len({result.number for result in results})
+    print(f"\n{count} of {len(numbers)} states judged in {time.monotonic() - started:.0f} s")
+    goals = [count == len(numbers)]
+    if traces := [each for each in results if isinstance(each, Result) and not each.is_probe]:
+        goals.append(_summarize_traces(traces))
+    if probes := [each for each in results if isinstance(each, Result) and each.is_probe]:
+        goals.append(_summarize_probes(probes))
+    if health := [each for each in results if isinstance(each, HealthResult)]:
+        goals.append(_summarize_health(health))
     return 0 if all(goals) else 1
 
 
@@ -46,35 +52,36 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--only", nargs="+", type=int, metavar="NUMBER", help="replay these states")
     parser.add_argument("--scenario", choices=SCENARIOS, help="draw only states of this kind")
     parser.add_argument("--no-probe", action="store_true", help="skip the trace with --probe")
+    parser.add_argument("--ask", choices=("trace", "why"), help="only trace, or only why and status")
     parser.add_argument("--labs", type=int, default=2, help="the number of labs that run in parallel")
     parser.add_argument("--verbose", action="store_true", help="also print the answers that are right")
     parser.add_argument("--json", action="store_true", help="also print the JSON of each trace")
     return parser
 
 
-def _run(options: argparse.Namespace, numbers: Sequence[int]) -> list[Result]:
+def _run(options: argparse.Namespace, numbers: Sequence[int]) -> list[Result | HealthResult]:
     """Return the results of some states, and print each miss at once."""
     states = [generate(options.seed, number, options.scenario) for number in numbers]
     scenario = f" --scenario {options.scenario}" if options.scenario else ""
     results = []
-    for result in _results(states, probe=not options.no_probe):
+    for result in _results(states, options):
         results.append(result)
         if options.verbose or options.only or result.is_miss:
             replay = f"make generated-faults SEED={options.seed} ARGS='--only {result.number}{scenario}'"
             print(f"{result}\n    {replay}", flush=True)
-        if options.json:
+        if options.json and isinstance(result, Result):
             print(json.dumps(result.answer.document), flush=True)
     return results
 
 
-def _results(states: Sequence[State], *, probe: bool) -> Iterator[Result]:
+def _results(states: Sequence[State], options: argparse.Namespace) -> Iterator[Result | HealthResult]:
     """Judge each state. If the lab fails, start a new one, and repeat the state once."""
     pending, repeated = deque(states), set()
     while pending:
         with LargeServicesLab() as lab:
             try:
                 while pending:
-                    yield from judge(lab, pending[0], probe=probe)
+                    yield from _judge(lab, pending[0], options)
                     pending.popleft()
             except LabFailed as error:
                 state = pending[0]
@@ -83,6 +90,24 @@ def _results(states: Sequence[State], *, probe: bool) -> Iterator[Result]:
                 if state.number in repeated:
                     pending.popleft()
                 repeated.add(state.number)
+
+
+def _judge(lab: RunningLab, state: State, options: argparse.Namespace) -> list[Result | HealthResult]:
+    traces = [] if options.ask == "why" else judge(lab, state, probe=not options.no_probe)
+    health = [] if options.ask == "trace" else judge_why_and_status(lab, state)
+    return [*traces, *health]
+
+
+def _summarize_health(results: Sequence[HealthResult]) -> bool:
+    """Print the count of each grade of why and status, and return whether no answer is wrong."""
+    for command in ("why", "status"):
+        own = [result for result in results if result.command == command]
+        print(
+            f"\n{command}: {len(own)} states, in {sum(each.is_cut_off for each in own)} the pod was cut off"
+        )
+        for grade, count in Counter(result.grade for result in own).most_common():
+            print(f"  {grade.capitalize()}: {count}")
+    return not any(result.is_miss for result in results)
 
 
 def _summarize_grades(title: str, results: Sequence[Result]) -> bool:

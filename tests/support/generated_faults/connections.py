@@ -119,7 +119,7 @@ def random_connection(random: Random) -> Connection:
         (1, direct("in a VPC", *map(pod_end, random.sample(TENANTS, 2)))),
         (1, Connection("with a policy", pod, (api,), api.name, api.address, "tcp", 80, is_allowed=is_peer)),
         (3, _to_service("pod to Service", pod_end(first, family), WEB, family)),
-        (3, _to_service("DNS", pod, DNS)),
+        (3, to_dns(first)),
         (2, direct("node to pod", dual_host, local)),
         (2, Connection("pod to node", local, (dual_host,), host_ip, host_ip, protocol, PORT)),
         (2, direct("natOutgoing", pod, remote)),
@@ -129,6 +129,10 @@ def random_connection(random: Random) -> Connection:
     )
     weights, connections = zip(*weighted, strict=True)
     return random.choices(connections, weights)[0]
+
+
+def to_dns(pod: Pod) -> Connection:
+    return _to_service("DNS", pod_end(pod), DNS)
 
 
 def to_large_service(random: Random) -> Connection:

@@ -17,8 +17,10 @@ from tests.support.generated_faults import (
 )
 from tests.support.generated_faults.change import Change, Draw
 from tests.support.generated_faults.connections import (
+    PLAIN_PODS,
     Connection,
     random_connection,
+    to_dns,
     to_large_service,
     to_virtual_ip,
 )
@@ -105,6 +107,11 @@ def _any_layer(random: Random) -> State:
     return State(connection, _changes(random, connection, random.randint(1, 2)))
 
 
+def _dns(random: Random) -> State:
+    connection = to_dns(random.choice(PLAIN_PODS))
+    return State(connection, _changes(random, connection, random.randint(1, 2)))
+
+
 def _wire(random: Random) -> State:
     connection = _connection(random, lambda each: len({end.node for end in each.ends if end.node}) > 1)
     return State(connection, (_change(random, connection, "wire"),))
@@ -152,4 +159,5 @@ SCENARIOS = {
     "stale-proxy": (4, _stale_proxy),
     "large-service": (8, _large_service),
     "virtual-ip": (5, _virtual_ip),
+    "dns": (0, _dns),
 }

@@ -16,6 +16,7 @@ from ko_tui.cli.entry import main
 from tests.support.generated_faults.change import Change
 from tests.support.generated_faults.connections import Connection, works
 from tests.support.generated_faults.grades import WRONG, Answer, Claim, Grade, Truth, grade_answer, read_claim
+from tests.support.generated_faults.pod_health import HealthResult, judge_health
 from tests.support.generated_faults.scenarios import State
 from tests.support.lab.kernel.host import KernelLab
 from tests.support.lab.places import LabFailed
@@ -63,10 +64,7 @@ def judge(lab: RunningLab, state: State, *, probe: bool = True) -> list[Result]:
     """
     connection = state.connection
     with contextlib.ExitStack() as undo:
-        for change in state.setup:
-            change.apply(lab, undo)
-            _flush_caches(lab, connection)
-        require_health(lab, connection)
+        _set_up(lab, state, undo)
         with _applied(lab, connection, state.changes) as changes:
             is_working, answers = _observe(
                 lab, connection, probe=probe and connection.client.node is not None
@@ -75,6 +73,25 @@ def judge(lab: RunningLab, state: State, *, probe: bool = True) -> list[Result]:
         results = list(_graded(lab, replace(state, changes=changes), skipped, answers, is_working=is_working))
         require_health(lab, connection)
     return results
+
+
+def judge_why_and_status(lab: RunningLab, state: State) -> list[HealthResult]:
+    """Return the results of ``why POD`` and ``status``. Raises LabFailed as :func:`judge` does."""
+    connection = state.connection
+    with contextlib.ExitStack() as undo:
+        _set_up(lab, state, undo)
+        with _applied(lab, connection, state.changes) as changes:
+            results = list(judge_health(lab, connection, changes, partial(run_json, lab)))
+        require_health(lab, connection)
+    texts = [change.text for change in (*state.setup, *changes)]
+    return [replace(each, number=state.number, text="\n    ".join((*texts, each.text))) for each in results]
+
+
+def _set_up(lab: RunningLab, state: State, undo: contextlib.ExitStack) -> None:
+    for change in state.setup:
+        change.apply(lab, undo)
+        _flush_caches(lab, state.connection)
+    require_health(lab, state.connection)
 
 
 def _graded(

@@ -7,7 +7,7 @@ from ko_tui.backend.access.source import EVENTS
 from ko_tui.util.regex import regex
 
 _WEBHOOK = regex(r'(?:admission|failed calling) webhook "[\w.-]+\.kube-ovn\.io"')
-_PLUGIN = regex(r'plugin type="kube-ovn"|RPC failed; request ip return')
+_PLUGIN = regex(r'plugin type="[\w.-]+"|RPC failed; request ip return|(?i:network ?plugin cni failed)')
 
 
 class _Reporter(Part, frozen=True):
@@ -42,7 +42,7 @@ class Event(TypedObject, frozen=True):
 
     @property
     def plugin_error(self) -> str:
-        """The end of its text, from where it quotes an error of Kube-OVN's CNI plugin; or ""."""
+        """The end of its text, from where it quotes an error of a CNI plugin; or ""."""
         start = _PLUGIN.search(self.message)
         return self.message[start.start() :] if start else ""
 

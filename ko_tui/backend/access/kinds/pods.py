@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import msgspec
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import NO_NEW_PODS, Part, ReferenceField, TypedObject
@@ -204,6 +205,19 @@ class Namespace(TypedObject, frozen=True):
     )
 
 
+class PluginConfig(Part, frozen=True):
+    """The config of a CNI plugin, or of a list of ``plugins``."""
+
+    type: str = ""
+    provider: str = ""
+    ipam: PluginConfig | None = None
+    plugins: tuple[PluginConfig, ...] = ()
+
+    @property
+    def is_kube_ovn(self) -> bool:
+        return self.type == "kube-ovn"
+
+
 class AttachmentSpec(Part, frozen=True):
     config: str = ""
 
@@ -212,6 +226,18 @@ class NetworkAttachmentDefinition(TypedObject, frozen=True):
     resource = NET_ATTACH_DEFS
 
     spec: AttachmentSpec = AttachmentSpec()
+
+    @property
+    def kube_ovn_plugin(self) -> PluginConfig | None:
+        """The plugin in its config that is Kube-OVN, or that gets its addresses from Kube-OVN."""
+        try:
+            config = msgspec.json.decode(self.spec.config, type=PluginConfig)
+        except (msgspec.MsgspecError, RecursionError):
+            return None
+        plugins = (config, *config.plugins)
+        return next(
+            (item for item in plugins if item.is_kube_ovn or (item.ipam and item.ipam.is_kube_ovn)), None
+        )
 
 
 class MigrationState(Part, frozen=True):

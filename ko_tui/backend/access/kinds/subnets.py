@@ -65,6 +65,7 @@ class SubnetSpec(Part, frozen=True):
     nat_outgoing_policy_rules: list[JsonObject] = []
     route_table: str = ""
     logical_gateway: bool = False
+    disable_gateway_check: bool = False
     u2o_interconnection: bool = False
     u2o_features: U2oFeatures = U2oFeatures()
     private: bool = False

@@ -16,11 +16,12 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, logical_port, nics_of_pod
 from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, why_not_running
-from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NODES, PODS, NotFoundError
+from ko_tui.backend.commands.pod_states.address_use import address_use
+from ko_tui.backend.commands.pod_states.gateway_check import failed_gateway_check
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -29,24 +30,34 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.nodes import bridge
-from ko_tui.backend.model.facts.pod_events import last_kubelet_event, waits_for_kubelet
+from ko_tui.backend.model.facts.pod_events import PULLING, last_kubelet_event, waits_for_kubelet
 from ko_tui.backend.model.facts.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.finding import Finding, Report, Severity, plain_facts
 from ko_tui.backend.model.findings import PodFinding, finding_of, in_brief, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.daemons import DatabaseUnreachable
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.network.ports.binding import Misplaced, NotStarted, StartFailed, Unbound, Unplugged
+from ko_tui.backend.network.ports.binding import (
+    Misplaced,
+    NeverPlugged,
+    NotStarted,
+    StartFailed,
+    Unbound,
+    Unplugged,
+)
 from ko_tui.backend.network.ports.interface import InterfaceDown, InterfaceLost, NotUp
 from ko_tui.backend.network.ports.rows import Disabled, Missing, NotHandled, NotInNorthbound
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.subnets.addresses import unusable_addresses
 from ko_tui.backend.network.subnets.counters import SubnetFull
-from ko_tui.backend.network.subnets.refusals.check import find_refusal
+from ko_tui.backend.network.subnets.refusals.check import RefusedByIpam, awaited_subnets, find_refusal
+from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed, check_plugin
+from ko_tui.backend.network.subnets.refusals.pools import FullPool
+from ko_tui.backend.network.subnets.refusals.providers import unusable_providers
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod, subnet_names
 from ko_tui.backend.network.subnets.refusals.subnets import NoSubnet, UnusableSubnet, lacking_subnet
 from ko_tui.errors import KoError
@@ -55,6 +66,7 @@ from ko_tui.ovn.explain.logs.messages import kube_ovn_message, parse_line
 
 IPS = IP.resource
 _REFUSABLE_STEPS = (Missing.key, "pod.written")
+_PLUGIN_STEPS = (Unbound.key, NotUp.key, "pod.started")
 _BLAMED_SUBNET_FACTS = {UnusableSubnet.key: "subnet", SubnetFull.key: "name"}  # by the key of a cause
 _CUT_OFF = (Missing, Disabled, Unbound, Misplaced, InterfaceDown, InterfaceLost, NotUp)
 _StepReader = Callable[[], list[Finding]]
@@ -188,13 +200,18 @@ def _step_readers(cluster: Cluster, pod: Pod, nics: Sequence[Endpoint]) -> Itera
         yield "", partial(_address_steps, cluster, nic)
     for nic in nics:
         yield CNI, partial(_connection_steps, cluster, nic)
-    yield CNI, lambda: [_started_step(pod)]
+    yield CNI, lambda: [_started_step(cluster, pod)]
 
 
-def _started_step(pod: Pod) -> Finding:
+def _started_step(cluster: Cluster, pod: Pod) -> Finding:
     facts = {"node": pod.node, "address": pod.ip}
     if pod.ip:
         return passed_step("pod.started", tr("Pod IP"), pod.ip, **facts)
+    event = last_kubelet_event(cluster, pod)
+    if event and event.reason == PULLING:
+        return passed_step(
+            "pod.started", tr("Sandbox"), tr("created; the kubelet is pulling an image"), **facts
+        )
     title = tr("The kubelet on {node} reports no address for the pod", **facts)
     effect = tr("Its containers do not start.")
     advice = tr(
@@ -335,18 +352,49 @@ def _explained(
         nic = Nic.of(nics_of_pod(pod)[0])
         problem = StartFailed(nic, event.reason, event.message, pod.namespace, pod.name)
         return [replace(pod_finding(problem, cluster.namespace), severity=Severity.WARNING)]
+    steps = [step]
+    model = current_model(cluster)
     if step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
-        model = current_model(cluster)
-        with suppress(UnreadError):  # the step is missing, whatever its cause
-            if refusal := find_refusal(model, PendingPod.of(pod), pod, messages.failure):
-                step = finding_of(refusal, model.namespace)
-    elif component == CNI and not pod.ip:
-        step = _with_advice_of_error(step, messages.last_line or _plugin_error(cluster, pod))
+        steps = read_or([], _refusal_steps, model, pod, messages.failure) or steps
+    elif step.key in _PLUGIN_STEPS and not pod.ip:
+        steps = [read_or(None, _plugin_step, model, pod, messages) or step]
+    elif step.key == Unbound.key:
+        problems = read_or((), list, unusable_providers(model, PendingPod.of(pod), pod))
+        steps = [finding_of(problem, model.namespace) for problem in problems] or steps
     try:
         notes = list(_component_down(cluster, component, messages.replicas))
     except KoError as error:
-        return [step, _unreadable_step(pod, error)]
-    return [step, *notes, *_last_message(cluster, pod, component, messages)]
+        return [*steps, _unreadable_step(pod, error)]
+    return [*steps, *notes, *_last_message(cluster, pod, component, messages)]
+
+
+def _refusal_steps(model: Model, pod: Pod, error: str) -> list[Finding]:
+    """Return why the controller refuses a pod and, if addresses are scarce, who has them. Raises UnreadError."""
+    refusal = find_refusal(model, PendingPod.of(pod), pod, error)
+    if refusal is None:
+        return []
+    steps = [finding_of(refusal, model.namespace)]
+    if type(refusal) in (SubnetFull, FullPool, RefusedByIpam):
+        with suppress(UnreadError):
+            for subnet in awaited_subnets(model, pod):
+                steps += address_use(model, subnet)
+    return steps
+
+
+def _plugin_step(model: Model, pod: Pod, messages: ComponentMessages) -> Finding | None:
+    """Return the step at which the CNI plugin fails; None if that is not known. Raises KoError."""
+    problem = next(iter(check_plugin(model, PendingPod.of(pod), pod)), None)
+    if problem and not isinstance(problem, SetupFailed):
+        return finding_of(problem, model.namespace)
+    error = problem.error if isinstance(problem, SetupFailed) else messages.last_error
+    if step := read_or(None, failed_gateway_check, model, pod, error):
+        return step
+    if not error:
+        return None
+    title = tr("The CNI plugin fails on {node}", node=pod.node)
+    advice = tr(NeverPlugged.advice, node=pod.node)
+    step = Finding(Severity.CRITICAL, SetupFailed.key, title, error, next_step=advice, facts={"error": error})
+    return _with_advice_of_error(step, error)
 
 
 def _last_message(
@@ -365,23 +413,17 @@ def _quote(title: str, line: str, **facts: str) -> Finding:
     return Finding(Severity.INFO, "pod.log", tr(title, **facts), line, facts={**facts, "line": line})
 
 
-def _plugin_error(cluster: Cluster, pod: Pod) -> str:
-    """Return the error of the CNI plugin in the kubelet's last event about a pod, or ""."""
-    event = last_kubelet_event(cluster, pod)
-    return Event(event).plugin_error if event else ""
-
-
 def _is_set_up(pod: Pod, step: Finding) -> bool:
     """Return whether the controller had finished the pod, so that its errors are older than what is missing now."""
     return step.key == Missing.key and bool(pod.ovn_annotation("routed")) and bool(pod.ip)
 
 
 def _with_advice_of_error(step: Finding, line: str) -> Finding:
-    """Return a step with the meaning and the advice of a known error, which a new pod would run into as well."""
+    """Return a step with the advice of a known error, which a new pod would run into as well."""
     message = parse_line(line) or kube_ovn_message(line)
     if message is None or message.weight == "info" or not message.next_step or "why" in message.values:
         return step
-    return replace(step, effect=message.meaning, next_step=message.next_step)
+    return replace(step, next_step=message.next_step)
 
 
 def _component_down(cluster: Cluster, component: str, replicas: Sequence[Pod]) -> Iterator[Finding]:

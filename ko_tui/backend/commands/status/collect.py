@@ -14,6 +14,7 @@ from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.status.database_updates import raft_version, update_databases
+from ko_tui.backend.commands.status.gateway_checks import with_gateway_checks
 from ko_tui.backend.commands.status.lost_pings import with_examined_path
 from ko_tui.backend.commands.status.model import (
     CHASSIS,
@@ -176,6 +177,7 @@ def _with_findings(cluster: Cluster, health: Health) -> Health:
     """Return a state with its findings. A doubt is listed unless a critical problem, such as lost quorum, is."""
     findings = with_evidence(cluster, evaluate_health(health), health.differences)
     findings = with_examined_path(cluster, findings, health.checked)
+    findings = with_gateway_checks(cluster, findings)
     if all(finding.severity is not Severity.CRITICAL for finding in findings):
         findings = causes_first([*findings, *doubts(cluster)])
     add_flags = cluster.options.add_cluster_flags_to_advice

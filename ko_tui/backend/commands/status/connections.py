@@ -11,6 +11,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.crashes import (
     Crash,
 )
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
@@ -18,6 +19,7 @@ from ko_tui.util.escaping import one_line
 
 Target = Literal["gateway", "dns", "api"]
 TARGET_NAMES: Mapping[Target, str] = {"gateway": N_("Gateway"), "dns": "DNS", "api": N_("API server")}
+STEP_NAMES: Mapping[str, str] = dict([*TARGET_NAMES.items(), ("outside", N_("Way out"))])  # in ``why``
 TARGET_PHRASES: Mapping[Target, str] = {
     "gateway": N_("the gateway"),
     "dns": "DNS",
@@ -152,6 +154,19 @@ class TargetCheck(Struct, frozen=True):
         return 2 * self.failed > self.traced - self.blocked_by_policy
 
 
+class NodeConnection(Struct, frozen=True):
+    """The connection of a ``pod`` that was followed through the kernels and the OpenFlow, to test its ``node``."""
+
+    node: str
+    pod: str
+    target: Target
+    outcome: Outcome
+    why: str
+    failure: FailedPodConnection | None = None
+
+    not_in_json: ClassVar = ("failure",)
+
+
 class PodConnections(Struct, frozen=True):
     """A check for each target that the cluster has, or why they were ``not_checked``. ``is_error`` if a read failed."""
 
@@ -159,6 +174,7 @@ class PodConnections(Struct, frozen=True):
     not_checked: str = ""
     is_error: bool = False
     crashes: Sequence[Crash] = ()
+    nodes: Sequence[NodeConnection] = ()
 
     not_in_json: ClassVar = ("is_error", "crashes")
 

@@ -15,6 +15,7 @@ from ko_tui.backend.commands.status.connections import (
     Target,
 )
 from ko_tui.backend.commands.status.model import CONNECTIONS, Health
+from ko_tui.backend.commands.status.node_connections import with_node_connections
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -90,6 +91,7 @@ def _can_lose_packets(problem: Problem) -> bool:
 
 def with_connections(cluster: Cluster, health: Health, connections: PodConnections) -> Health:
     """Return a state with its traced connections, and with their findings below the causes."""
+    connections = with_node_connections(cluster, connections)
     unread = health.unread | ({CONNECTIONS: connections.not_checked} if connections.is_error else {})
     add_flags = cluster.options.add_cluster_flags_to_advice
     added = [

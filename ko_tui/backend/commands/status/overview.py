@@ -18,6 +18,7 @@ from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.drops import CurrentDrops, current_drops
 from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.commands.status.node_connections import follow_nodes
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.log import DatabaseLog, unread_seconds
 from ko_tui.backend.model.facts.clock import cluster_now
@@ -72,7 +73,9 @@ def recent_health(cluster: Cluster, cancel: Cancel | None) -> Cached[Health]:
 
 def trace_overview(cluster: Cluster, overview: Overview, cancel: Cancel | None = None) -> None:
     """Bring the connections up to date, for :func:`with_last_connections`. That takes seconds in a large cluster."""
-    current_traces(cluster, overview.collected, is_repeated=True, cancel=cancel)
+    traced = current_traces(cluster, overview.collected, is_repeated=True, cancel=cancel)
+    if overview.collected:
+        follow_nodes(cluster, overview.collected, traced.connections, cancel, in_turns=True)
 
 
 def with_last_connections(cluster: Cluster, overview: Overview) -> Overview:

@@ -19,6 +19,7 @@ from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import ChassisHealth, Health, Timeline
+from ko_tui.backend.commands.status.node_connections import follow_nodes
 from ko_tui.backend.commands.status.pingers import PingCount
 from ko_tui.backend.commands.status.preview import preview_status
 from ko_tui.backend.commands.status.subjects import StatusScope
@@ -155,11 +156,11 @@ class Status(Query[StatusResult], frozen=True):
             frontend.show_early(_problem_titles(preview.health))
         health = collect_health(cluster, scope, cancel)
         frontend.show_early(_problem_titles(health))
-        health = with_connections(
-            cluster,
-            health,
-            current_traces(cluster, health, cancel=cancel).connections,
+        connections = current_traces(cluster, health, cancel=cancel).connections
+        follow_nodes(
+            cluster, health, connections, cancel, in_turns=self.watch or cluster.options.is_long_lived
         )
+        health = with_connections(cluster, health, connections)
         if cancel.cancelled:  # parts are missing, and the rest must not pass as healthy
             raise RequestCancelledError(tr("Stopped."))
         return status_result(health, saved_at=cluster.info.taken_at, cluster_label=cluster.info.label)

@@ -108,7 +108,7 @@ class _Targets:
     def dns(self) -> TargetCheck:
         """Trace to the DNS that each pod uses: that of the cluster in the default VPC, and a VpcDns in another."""
         checks = list(self._vpc_dns())
-        if (service := _cluster_dns(self._tracer.endpoints.values())) is not None:
+        if (service := cluster_dns(self._tracer.endpoints.values())) is not None:
             clients = [pod for pod in self._in_default_vpc if pod.resolver in ("", CLUSTER_DNS, *service.ips)]
             checks[:0] = (
                 self._trace("dns", service, Protocol.UDP, 53, clients),
@@ -154,7 +154,7 @@ class _Targets:
 
     def _to_vpc_dns(self, name: str, service: Endpoint, pods: Sequence[Endpoint]) -> Iterator[TargetCheck]:
         """Yield the checks for the pods of a VPC. They use its VpcDns only if they have that address as name server."""
-        usual = _cluster_dns(self._tracer.endpoints.values())
+        usual = cluster_dns(self._tracer.endpoints.values())
         has_own_address = usual is not None and set(usual.ips).isdisjoint(service.ips)
         unset = [pod for pod in pods if has_own_address and pod.resolver in ("", CLUSTER_DNS)]
         resolvers = service.ips if has_own_address else ("", CLUSTER_DNS, *service.ips)
@@ -300,7 +300,7 @@ def _optional(cluster: Cluster, kind: type[ObjectT]) -> Sequence[ObjectT]:
 
 def target_services(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
     """Return the Services to which pods may be traced."""
-    dns = _cluster_dns(endpoints)
+    dns = cluster_dns(endpoints)
     return [
         end
         for end in endpoints
@@ -354,7 +354,7 @@ def _unknown_dns(pods: Sequence[Endpoint], why: str) -> TargetCheck:
     return TargetCheck("dns", len(pods), len(pods), unknown_pods=[*reasons], reasons=reasons)
 
 
-def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
+def cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
     services = (
         endpoint
         for endpoint in endpoints

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 import time
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -28,31 +29,24 @@ from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS, complete_connection
 from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, UNCONFIRMED, NextStep
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan, prepare_trace
-from ko_tui.backend.paths.trace.recorded import checked_replay, has_whole_path, recorded_connection
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_other
 from ko_tui.backend.paths.trace.sender_port import (
-    LostAtGatewayError,
-    NoCommonFamilyError,
-    NoLocalEndpointError,
     NoSenderPortError,
 )
 from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
 from ko_tui.backend.paths.trace.whole import (
     trace_whole_path,
     trace_whole_reply,
-    with_address_resolution,
-    with_return_path,
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
-
-_VERDICTS = (NoDestinationMacError, LostAtGatewayError, NoLocalEndpointError, NoCommonFamilyError)
 
 
 def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
@@ -98,7 +92,7 @@ def _without_plan(
         return trace_report(result, cluster.info, time.time())
     if error.reason and query.json:
         frontend.report(error)
-    elif not isinstance(error, _VERDICTS) or query.plan or query.raw:
+    elif not isinstance(error, VERDICT_ERRORS) or query.plan or query.raw:
         raise error
     return _unsent(error)
 
@@ -107,17 +101,7 @@ def with_round_trip(
     cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend, *, ovn_only: bool = False
 ) -> TraceResult:
     """Return a trace with the rest of its connection, and with the DNS lookup of a host name."""
-
-    def complete(trace: TraceResult) -> TraceResult:
-        trace = with_return_path(cluster, trace, cancel=cancel)
-        if not ovn_only and has_whole_path(cluster, trace.plan):
-            from ko_tui.backend.paths.connection.verdict import with_whole_connection  # loads many parsers
-
-            recording = recorded_connection(cluster, trace.plan)
-            trace = with_whole_connection(cluster, trace)
-            trace = checked_replay(trace, recording) if recording else trace
-        return trace if trace.flows.steps else with_address_resolution(cluster, trace)
-
+    complete = partial(complete_connection, cluster, cancel=cancel, ovn_only=ovn_only)
     result = complete_with_lookup(cluster, result, complete, frontend)
     return _with_probe_offer(result) if cluster.live and cluster.options.mode != STRICT else result
 

@@ -76,6 +76,12 @@ def look_up(cluster: Cluster, plan: TracePlan, prober: Prober) -> Finding:
     return verdict_finding(DNS_LOOKUP, verdict, title, tr("Trace the lookup: {command}", command=command))
 
 
+def name_servers(cluster: Cluster, pod: Endpoint) -> Sequence[str]:
+    """Return the name servers that the kubelet gives a pod; none if they are only assumed. Raises KoError."""
+    resolver = _resolver_of(cluster, pod, _spec_of(cluster, pod))
+    return () if resolver.is_assumed else resolver.servers
+
+
 def _search(prober: Prober, resolver: _Resolver, hostname: str, address: str) -> tuple[str, Verdict, str]:
     """Return the server, the verdict and the result for the first name that exists, or else the last query."""
     names = resolver.names_for(hostname)

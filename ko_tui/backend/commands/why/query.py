@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import Annotated, ClassVar
 
 from msgspec.structs import replace
@@ -30,15 +31,22 @@ from ko_tui.backend.commands.pod_states.port_states import (
 )
 from ko_tui.backend.commands.pod_states.prefetch import prefetch_for_pods
 from ko_tui.backend.commands.pod_states.row_state import RowState
-from ko_tui.backend.commands.query import Frontend, Query, argument, connection_argument, option
+from ko_tui.backend.commands.query import Frontend, Need, Probe, Query, argument, connection_argument, option
 from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult, report_result
-from ko_tui.backend.commands.status.connections import TARGET_NAMES, TARGET_PHRASES, PodConnections, Target
+from ko_tui.backend.commands.status.connections import (
+    STEP_NAMES,
+    TARGET_PHRASES,
+    PodConnections,
+)
 from ko_tui.backend.commands.status.consequences import POD_KEYS, UNVERIFIED
 from ko_tui.backend.commands.status.tracing import target_backends
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.commands.whois.query import Whois, WhoisResult, whois
+from ko_tui.backend.commands.why.connections import connection_steps
+from ko_tui.backend.commands.why.needs import PodNeeds
+from ko_tui.backend.commands.why.records import differing_records
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     CRASHED,
@@ -59,16 +67,19 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
-from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
+from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.selected_pods import why_empty
 from ko_tui.backend.network.subjects import service_subjects
+from ko_tui.backend.network.subnets.ip_objects import check_reported_address
 from ko_tui.backend.network.subnets.manifests import check_applied_subnets
+from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
+from ko_tui.backend.network.subnets.refusals.providers import check_own_subnets
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
@@ -76,7 +87,7 @@ from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.short_names import is_shortened, matching_names
 from ko_tui.util.suggestions import did_you_mean
 
-_SHOWN_AS_STEPS = (RowState.OTHER_CNI.key, UNVERIFIED)
+_SHOWN_AS_STEPS = (RowState.OTHER_CNI.key, UNVERIFIED, *POD_KEYS.values())
 
 
 WhyResult = ReportResult | AnyTraceReport | ReachResult | WhoisResult
@@ -84,8 +95,9 @@ WhyResult = ReportResult | AnyTraceReport | ReachResult | WhoisResult
 
 class Why(Query[WhyResult], frozen=True):
     """Find out why a pod has no network, or why a connection fails. For a pod, this checks each step of its network
-    setup, and its paths to the gateway, DNS and the API server. For a Service or NAME:PORT, it shows which pods cannot
-    connect. For a source and a destination, it traces the connection. For an address, its owner is checked.
+    setup, and then its connections to the gateway, to DNS and out of the cluster. For a Service or NAME:PORT, it shows
+    which pods cannot connect. For a source and a destination, it traces the connection. For an address, its owner is
+    checked.
     Exit status 0: no problem; 1: a problem; 3: not checked."""
 
     pod: Annotated[
@@ -98,15 +110,31 @@ class Why(Query[WhyResult], frozen=True):
     all: Annotated[
         bool, option("list all passed checks of a node or subnet, and all sources", group=OUTPUT)
     ] = False
+    probe: Annotated[bool, option("try the connections of a pod for real: pings and a DNS query")] = False
 
     cluster_options: ClassVar = ("--namespace",)
 
+    @property
+    def observes_changes(self) -> bool:
+        return self.probe
+
+    def needs(self) -> Iterator[Need]:
+        if self.probe:
+            yield Probe(tr("why --probe sends packets"))
+
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhyResult:
+        result = self._explain(cluster, cancel, frontend)
+        has_no_source = isinstance(result, ReportResult) and not result.source
+        if self.probe and (has_no_source or isinstance(result, ReachResult | WhoisResult)):
+            frontend.note(tr("no packets were sent: --probe needs a running pod as the source."))
+        return result
+
+    def _explain(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhyResult:
         words = tuple(join_kinds((self.pod, *self.words), 1))
         if len(words) == 2 and kind_of(words[0]) and is_name(words[1]):
             return _other_kind(cluster, words[0], words[1], cancel, frontend)
         if words[1:] and is_name(words[1]):
-            return TraceQuery(words, json=self.json).execute(cluster, cancel, frontend)
+            return TraceQuery(words, json=self.json, probe=self.probe).execute(cluster, cancel, frontend)
         name, port = split_destination(words[0])
         if words[1:] or port:
             _owning_pod(cluster, name, "", cancel)  # refuses an address that several pods have
@@ -137,12 +165,16 @@ class Why(Query[WhyResult], frozen=True):
             return replace(owners, ok=None)
         if endpoint.kind == "node":
             return _diagnose(cluster, "node", endpoint.name, cancel, frontend)
-        return _explain_pod(cluster, endpoint, cancel, frontend)
+        return _explain_pod(cluster, endpoint, cancel, frontend, probe=self.probe)
 
 
-def _explain_pod(cluster: Cluster, nic: Endpoint, cancel: Cancel, frontend: Frontend) -> ReportResult:
+def _explain_pod(
+    cluster: Cluster, nic: Endpoint, cancel: Cancel, frontend: Frontend, *, probe: bool
+) -> ReportResult:
+    if probe and not cluster.live:
+        raise UsageError(tr("why --probe needs a live cluster."), tr("Omit --probe."))
     with frontend.interruptible(tr("stopping")):
-        result = report_result(explain_network(cluster, nic, cancel))
+        result = report_result(explain_network(cluster, nic, cancel, probe=probe))
     return replace(result, has_steps=True, source="" if nic.why_untraceable else nic.key)
 
 
@@ -255,8 +287,10 @@ def _find(cluster: Cluster, name: str) -> Endpoint:
     return find_subject(cluster, name, cluster.default_namespace)
 
 
-def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = None) -> Report:
-    """Return the steps to a pod's network and, if all are done, the problems behind ``pods``."""
+def explain_network(
+    cluster: Cluster, nic: Endpoint, cancel: Cancel | None = None, *, probe: bool = False
+) -> Report:
+    """Return the steps to a pod's network and, if all are done, the problems behind ``pods`` and its connections."""
     if cluster.live and nic.lsp and nic.phase == "Running":
         prefetch_for_pods(cluster, cancel)
         cluster.pool.submit(
@@ -264,21 +298,45 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
         )
     report = pod_network(cluster, nic, *nic.attached, ahead=True)
     if RANK[report.worst] >= RANK[Severity.INFO]:
-        later = findings_of(_check_running, cluster, (nic, *nic.attached), cancel)
+        later = findings_of(_check_running, cluster, (nic, *nic.attached), cancel, probe)
         report = Report(_title(nic, later) or report.title, [*report.checks, *later])
+    else:
+        report.checks += findings_of(_other_problems, cluster, nic, report.checks, cancel)
     return Report(report.title, [_with_cluster_flags(cluster, check) for check in report.checks])
+
+
+def _other_problems(
+    cluster: Cluster, nic: Endpoint, steps: Sequence[Finding], cancel: Cancel | None
+) -> Iterator[Finding]:
+    """Yield what else may explain a missing step: differing records, and for a new pod its node and its subnets."""
+    nics = (nic, *nic.attached)
+    yield from differing_records(current_model(cluster), nics)
+    if (
+        any(step.key in (SetupFailed.key, "pod.started", Unbound.key) for step in steps)
+        and nic.phase == "Pending"
+    ):
+        checks = FewEndpoints(
+            cluster, nics, _inventory_around(cluster, nic, cancel), enters_pods=False
+        ).check()
+        shown = {step.key for step in steps if step.severity not in PASSED}
+        problems = dict.fromkeys(problem for each in nics for problem in checks.problems.inherited(each))
+        faults = (item for item in problems if item.severity is not Severity.INFO and item.key not in shown)
+        yield from cluster_findings(faults, checks.result.causes, checks.namespace)
 
 
 def _manifest_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
     if pod := model.object(Pod, nic.pod_key):
         subject = Outlier.of(pod)
-        for problem in (*check_features(model, subject, pod), *check_applied_subnets(model, subject, pod)):
-            yield finding_of(problem, model.namespace)
+        for check in (check_features, check_applied_subnets, check_own_subnets, check_reported_address):
+            yield from (finding_of(problem, model.namespace) for problem in check(model, subject, pod))
 
 
-def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
+def _check_running(
+    cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None, probe: bool
+) -> list[Finding]:
     """Return what works for a pod that has been set up, and then its problems, causes first."""
-    pod = FewEndpoints(cluster, nics, _inventory_around(cluster, nics[0], cancel))
+    inventory = _inventory_around(cluster, nics[0], cancel)
+    pod = FewEndpoints(cluster, nics, inventory)
     checks = pod.check()
     traces = pod.trace(checks, cancel)
     connections = traces.connections or PodConnections()
@@ -287,11 +345,13 @@ def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | 
         *_inside_steps(nics, checks),
         *findings_of(_manifest_findings, current_model(cluster), nics[0]),
         *(state for state in states if state.severity not in PASSED and state.key not in _SHOWN_AS_STEPS),
+        *findings_of(differing_records, current_model(cluster), nics),
     ]
     steps = without_repeated_crashes([*steps, *checks.result.crashes, *connections.crashes])
-    if not any(step.key == CRASHED for step in steps):
-        steps += _path_steps(nics[0], connections)
-    return sorted(steps, key=lambda step: step.severity not in PASSED)
+    if not (connections.not_checked or any(step.key == CRASHED for step in steps)):
+        needs = PodNeeds(cluster, nics[0], inventory.endpoints)
+        steps += findings_of(partial(connection_steps, cluster, needs, connections, cancel, probe=probe))
+    return sorted(steps, key=lambda step: (step.severity not in PASSED, step.severity is Severity.INFO))
 
 
 def _inventory_around(cluster: Cluster, nic: Endpoint, cancel: Cancel | None) -> Inventory:
@@ -317,34 +377,14 @@ def _inside_steps(nics: Sequence[Endpoint], checks: EndpointChecks) -> Iterator[
             )
 
 
-def _path_steps(nic: Endpoint, connections: PodConnections) -> Iterator[Finding]:
-    """Yield a step for each target to which no NIC fails to connect: it is reached, or not checked."""
-    if nic.vlan and not connections.not_checked and not connections.check("gateway").traced:
-        yield _unverified("gateway", tr("The gateway is on the physical network."))
-    for check in connections.checks:
-        if check.failures:
-            continue
-        if check.unknown:
-            usual = tr("It depends on the physical network or on a proxy outside OVN.")
-            step = _unverified(check.target, check.why_unknown or usual)
-            yield replace(step, severity=Severity.UNKNOWN) if check.unread_pods else step
-        else:
-            name = tr(TARGET_NAMES[check.target])
-            yield passed_step("pod.traced", name, Outcome.ALLOWED.label, target=check.target)
-
-
-def _unverified(target: Target, why: str) -> Finding:
-    title = tr("The path to {name} was not checked", name=tr(TARGET_PHRASES[target]))
-    advice = tr("Test it from inside the pod.")
-    return Finding(Severity.INFO, "pod.unverified", title, why, next_step=advice, facts={"target": target})
-
-
 def _unverified_title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     """Return the verdict on a pod without a problem; "" if all of its paths were verified."""
-    names = [tr(TARGET_NAMES[check.facts["target"]]) for check in checks if check.key == "pod.unverified"]
+    names = [tr(STEP_NAMES[check.facts["target"]]) for check in checks if check.key == "pod.unverified"]
     if not names:
         return ""
-    return tr("{pod} is set up. Paths not checked: {names}.", pod=nic.key, names=join(", ", names))
+    return tr(
+        "{pod} is set up. Paths not checked: {names}.", pod=nic.key, names=join(", ", dict.fromkeys(names))
+    )
 
 
 def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:

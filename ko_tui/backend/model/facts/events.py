@@ -14,6 +14,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import EVENTS
 from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.pod_events import last_kubelet_event
 from ko_tui.backend.model.facts.pod_messages import ComponentMessages
 from ko_tui.backend.model.model import Model
 
@@ -64,3 +65,14 @@ def pod_error(model: Model, key: str) -> str:
     messages = ComponentMessages(model.cluster, CONTROLLER, pod)
     cache = model.cluster.cache
     return cache.get(("pod error", key, pod.uid), lambda: messages.failure, max_age=REREAD_SECONDS).value
+
+
+@fact("Event")
+def plugin_error(model: Model, key: str) -> str:
+    """Return the error of a CNI plugin in the kubelet's last event about a pod, or ""."""
+    pod = model.object(Pod, key)
+    if pod is None:
+        return ""
+    read = partial(last_kubelet_event, model.cluster, pod)
+    event = model.cluster.cache.get(("plugin error", key, pod.uid), read, max_age=REREAD_SECONDS).value
+    return Event(event).plugin_error if event else ""

@@ -20,7 +20,8 @@ _BEFORE_NETWORK = frozenset(
         "FailedPrepareDynamicResources",
     }
 )
-_KUBELET_REASONS = _BEFORE_NETWORK | {"FailedCreatePodSandBox", "NetworkNotReady"}
+PULLING = "Pulling"  # the kubelet reports the address only after it has pulled the images
+_KUBELET_REASONS = _BEFORE_NETWORK | {"FailedCreatePodSandBox", "NetworkNotReady", PULLING}
 
 
 def pending_pods(cluster: Cluster) -> list[Pod]:
@@ -43,19 +44,28 @@ def awaits_controller(pod: Pod) -> bool:
     return needs_address(pod) or not all(pod.ovn_annotation("routed", name) for name in providers)
 
 
+def awaits_plugin(pod: Pod) -> bool:
+    """Return whether kube-ovn-controller has finished a pod, and the kubelet reports no sandbox for it."""
+    if pod.phase != "Pending" or pod.ip or not pod.node or pod.host_network or pod.is_terminating:
+        return False
+    sandbox = pod.condition("PodReadyToStartContainers")
+    return not (awaits_controller(pod) or (sandbox and sandbox.is_true))
+
+
 def last_network_event(cluster: Cluster, pod_key: str, *, since: str = "") -> str:
     """Return the last warning of kube-ovn-controller about the network of ``NAMESPACE/POD``, or "".
 
     ``since`` is the pod's creation time: earlier events are about an earlier pod with that name.
     """
-    warnings = [event for event in _warnings(cluster, pod_key, since) if _NETWORK_REASON.search(event.reason)]
+    events = _events(cluster, pod_key, since)
+    warnings = [event for event in events if event.type == "Warning" and _NETWORK_REASON.search(event.reason)]
     return warnings[-1].message if warnings else ""
 
 
 def last_kubelet_event(cluster: Cluster, pod: Pod) -> KubeObject | None:
-    """Return the last warning with which the kubelet failed to prepare a pod or its sandbox, or None."""
-    warnings = _warnings(cluster, pod.key, pod.metadata.creation_timestamp)
-    return next((event for event in reversed(warnings) if event.reason in _KUBELET_REASONS), None)
+    """Return the last event with which the kubelet failed to prepare a pod's sandbox, or went past it; or None."""
+    events = _events(cluster, pod.key, pod.metadata.creation_timestamp)
+    return next((event for event in reversed(events) if event.reason in _KUBELET_REASONS), None)
 
 
 def waits_for_kubelet(cluster: Cluster, pod: Pod) -> KubeObject | None:
@@ -64,10 +74,10 @@ def waits_for_kubelet(cluster: Cluster, pod: Pod) -> KubeObject | None:
     return event if event is not None and event.reason in _BEFORE_NETWORK else None
 
 
-def _warnings(cluster: Cluster, pod_key: str, since: str) -> list[KubeObject]:
-    """Return the warnings about a pod, the latest last. Raises ClusterError."""
+def _events(cluster: Cluster, pod_key: str, since: str) -> list[KubeObject]:
+    """Return the events about a pod, the latest last. Raises ClusterError."""
     namespace, _, name = pod_key.partition("/")
-    selector = f"involvedObject.name={name},type=Warning"
+    selector = f"involvedObject.name={name}"
     try:
         events = cluster.source.list(EVENTS, namespace=namespace, field_selector=selector).items
     except (ForbiddenError, NotInSnapshotError):

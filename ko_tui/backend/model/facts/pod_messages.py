@@ -48,6 +48,12 @@ class ComponentMessages:
         return (errors or self._lines or [""])[-1]
 
     @property
+    def last_error(self) -> str:
+        """The message of the last error about the pod in the logs, or ""."""
+        message = _ERROR_MESSAGE.match(self.last_line)
+        return message[1] if message else ""
+
+    @property
     def failure(self) -> str:
         """The error that ended the controller's last attempt, from its log or else from an event; "" if none."""
         return failed_attempt(self._lines, "pod", self._pod.key) or self.event

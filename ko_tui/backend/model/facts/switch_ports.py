@@ -48,6 +48,7 @@ class SwitchPort(Struct, frozen=True):
     error: str = ""
     netns: str = ""  # of its pod
     is_down: bool = False
+    addresses: tuple[str, ...] = ()  # that kube-ovn-cni gave its pod
 
     @property
     def works(self) -> bool:
@@ -195,6 +196,7 @@ def _switch_port(interface: Row) -> SwitchPort:
         netns=str(external_ids.get("pod_netns", "")),
         # Open vSwitch cannot see the state of an internal interface that was moved into a pod.
         is_down=interface["link_state"] == "down" and interface["type"] != "internal",
+        addresses=split_addresses(str(external_ids.get("ip", ""))),
     )
 
 

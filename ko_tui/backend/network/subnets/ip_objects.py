@@ -7,6 +7,7 @@ from functools import lru_cache
 from itertools import chain
 from sys import intern
 
+from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -20,7 +21,7 @@ from ko_tui.backend.network.objects.links import is_missing
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
 from ko_tui.backend.network.subnets.claims import RESERVED_LABEL, SHARDS, Claim, claims_in, shards_of
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.addresses import packed
+from ko_tui.ovn.addresses import in_networks, packed
 
 
 class OrphanedIp(ObjectProblem, frozen=True):
@@ -49,6 +50,18 @@ class UnrecordedAddress(ObjectProblem, frozen=True):
     subnet: str
     address: str
     seen: str
+
+
+class ReassignedAddress(ObjectProblem, frozen=True):
+    key = "ip.reassigned"
+    delay = OBJECT_DELAY
+    title = N_("Pod {name} runs with another address than Kube-OVN has assigned to it")
+    many = N_("{count} pods run with other addresses than Kube-OVN has assigned to them")
+    evidence = N_("{reported} in its status, {address} in its annotation and its IP object")
+    effect = N_("Services use the address in its status, and OVN the other one.")
+    advice = N_("Recreate the pod ({interrupts_pod}).")
+    reported: str
+    address: str
 
 
 def _allocations(pod: Pod) -> Iterator[Claim]:
@@ -136,3 +149,31 @@ def check_recorded(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[P
             yield UnrecordedAddress(
                 subject, nic.subnet, address, differs if known else f"{address} ({nic.subnet})"
             )
+
+
+def _reports_other_address(pod: Pod) -> bool:
+    assigned = pod.ovn_annotation("ip_address")
+    if not (pod.ip and assigned) or pod.ip in assigned.split(","):
+        return False
+    is_allocated = pod.ovn_annotation("allocated") == "true" and needs_network(pod) and not pod.is_terminating
+    return is_allocated and packed(pod.ip) not in map(packed, assigned.split(","))
+
+
+_WITH_OTHER_ADDRESS = Index("Pod", lambda pod: [(None, pod.key)] if _reports_other_address(pod) else ())
+
+
+@Outlier.search
+def _with_other_address(model: Model) -> Iterable[Outlier]:
+    return [Outlier.named(Pod, key) for key in model.lookup(_WITH_OTHER_ADDRESS, None)]
+
+
+@Outlier.check_kinds(Pod)
+def check_reported_address(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
+    """Check that the kubelet reports the assigned address. One outside of all subnets is from another CNI."""
+    if not _reports_other_address(pod):
+        return
+    nic = nics_of_pod(pod)[0]
+    ip = model.object(IP, nic.lsp)
+    is_in_subnet = any(in_networks(pod.ip, subnet.spec.cidr_block) for subnet in model.objects(Subnet))
+    if ip and is_in_subnet and set(map(packed, ip.addresses)) == set(map(packed, nic.ips)):
+        yield ReassignedAddress(subject, ",".join(pod.ips), ip.spec.ip_address)

@@ -96,7 +96,8 @@ def resolve_address(cluster: Cluster, plan: TracePlan, address: str) -> Resoluti
         ct=(),
     )
     neighbour = Endpoint("address", address, ips=(address,))
-    return Resolution(simulate_verdict(cluster, TracePlan(plan.request, request, plan.source, neighbour)))
+    lookup = TracePlan(plan.request, request, plan.source, neighbour, ignores_bindings=plan.ignores_bindings)
+    return Resolution(simulate_verdict(cluster, lookup))
 
 
 @fact("ACL")

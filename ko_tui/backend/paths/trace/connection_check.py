@@ -156,7 +156,7 @@ class ConnectionCheck:
         if not diagnosis.is_by_flows or diagnosis.deciding.key == UNCONFIRMED:
             return None if diagnosis.deciding.key == "leaves" else diagnosis.deciding
         cause = self._find_cause(result)
-        loss = verdict_finding(diagnosis.reason_key, diagnosis.verdict, _describe_loss(result, cause))
+        loss = verdict_finding(diagnosis.reason_key, diagnosis.verdict, describe_loss(result, cause))
         return replace(loss, cause=cause.cause if cause else None)
 
     def _find_cause(self, result: TraceResult) -> Finding | None:
@@ -200,7 +200,7 @@ def for_any_source(finding: Finding) -> Finding:
     return replace(finding, title=title)
 
 
-def _describe_loss(result: TraceResult, cause: Finding | None) -> str:
+def describe_loss(result: TraceResult, cause: Finding | None) -> str:
     """Return in one sentence why the flows lose a packet."""
     flows = result.flows
     if cause is None:

@@ -143,6 +143,8 @@ def explain_flows(plan: TracePlan, trace: Trace, model: Model, *, backend: str) 
 
 
 def _apply_bindings(plan: TracePlan, trace: Trace, model: Model) -> None:
+    if plan.ignores_bindings:
+        return
     source = plan.source
     # On a node whose ovn-controller has stopped, the ports are unbound but still reach each other.
     if source.node != plan.destination.node or not stopped_node(source, plan.destination, model):

@@ -79,6 +79,7 @@ class TracePlan(Struct, frozen=True):
     # With --lb-dst, ovn-trace rewrites the packet before the load balancer. The simulator can show the real path.
     through_balancer: bool = False
     next_hop_replies: bool = False  # assume a MAC binding where there is none; only the simulator can
+    ignores_bindings: bool = False  # for a port that is bound only while kube-ovn-cni tries to set it up
     proxied: ProxiedService | None = (
         None  # if a proxy translates the Service; ``destination`` may be its endpoint
     )

@@ -25,6 +25,7 @@ from ko_tui.backend.commands.ko.node_checks import needs_live_cluster, stopped
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.consequences import with_connections
+from ko_tui.backend.commands.status.node_connections import follow_nodes
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.current import current_model
@@ -145,6 +146,7 @@ def _cluster_groups(
                 silent.add(chassis.node, chassis.problem)
         is_source = partial(_is_in_scope, frozenset(nodes), subnet)
         connections = current_traces(cluster, health, is_source=is_source, cancel=cancel).connections
+        follow_nodes(cluster, health, connections, cancel, in_turns=False)
         health = with_connections(cluster, health, connections)
         checks = [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
         if connections.not_checked and not connections.is_error:

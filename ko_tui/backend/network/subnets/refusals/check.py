@@ -35,7 +35,12 @@ from ko_tui.backend.network.subnets.refusals.families import (
     FIRST_RELEASE_WITH_FAMILIES,
     unusable_family,
 )
-from ko_tui.backend.network.subnets.refusals.pools import foreign_pool, unusable_pools
+from ko_tui.backend.network.subnets.refusals.pools import foreign_pool, namespace_pools, unusable_pools
+from ko_tui.backend.network.subnets.refusals.providers import (
+    borrowed_subnet,
+    is_default_network,
+    requested_providers,
+)
 from ko_tui.backend.network.subnets.refusals.subject import (
     CONFLICT,
     NO_ADDRESS,
@@ -53,8 +58,8 @@ from ko_tui.backend.network.subnets.refusals.subnets import (
     pooled_subnet,
     unready_subnets,
 )
-from ko_tui.i18n import N_, tr
-from ko_tui.ovn.addresses import is_plain_address
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.addresses import is_plain_address, parse_networks
 from ko_tui.util.regex import regex
 
 _NOT_FOUND = regex(r'(\w+)\.kubeovn\.io "([^"]+)" not found')
@@ -68,29 +73,15 @@ class Refused(Refusal, frozen=True):
     error: str
 
 
-class RefusedAddress(Refused, frozen=True):
-    title = N_("The IP or MAC address that the pod requests is in use")
-    evidence = "{error}"
-    advice = N_("Choose another address. To find the owner of an address: ko-tui whois ADDRESS")
-    errors = (CONFLICT,)
+class RefusedByIpam(Refused, frozen=True):
+    """The error is one word, which has several causes."""
 
-
-class RefusedRange(Refused, frozen=True):
-    title = N_("The address that the pod requests is outside its subnet")
-    evidence = "{error}"
+    evidence = N_("no cause was found in the objects; {counts}")
     advice = N_(
-        "Choose an address in that range, or set the correct subnet in the pod's logical_switch annotation."
+        "Read the lines before this error: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=2000"
     )
-    errors = (OUT_OF_RANGE,)
-
-
-class RefusedAsFull(Refused, frozen=True):
-    title = N_("The pod's subnet or pool has no free address for it")
-    evidence = "{error}"
-    advice = N_(
-        "Check the free addresses, the excludeIps and the IPPools of the subnet: kubectl get subnets,ippools"
-    )
-    errors = (NO_ADDRESS,)
+    errors = (NO_ADDRESS, CONFLICT, OUT_OF_RANGE)
+    counts: str
 
 
 class RefusedJoin(Refused, frozen=True):
@@ -170,20 +161,46 @@ def _refusal_in_error(model: Model, subject: ObjectSubject, pod: Pod, error: str
         if missing and name.lower() == missing[1]:
             variant = CreatedLate if read_or(None, find_named, model, kind, missing[2]) else NotFound
             return variant(subject, name, missing[2], error)
-    variants = (RefusedAddress, RefusedRange, RefusedAsFull, RefusedJoin, Refused)
-    refusals = (variant(subject, error) for variant in variants)
+    counts = read_or("", _free_addresses, model, pod)
+    refusals = (RefusedByIpam(subject, error, counts), RefusedJoin(subject, error), Refused(subject, error))
     return next(refusal for refusal in refusals if refusal.is_confirmed_by(error))
+
+
+def _free_addresses(model: Model, pod: Pod) -> str:
+    return join(
+        "; ",
+        (
+            tr(
+                "Subnet {name} reports {count:,.0f} free IPv{version} addresses",
+                name=subnet.name,
+                count=count,
+                version=network.version,
+            )
+            for subnet in awaited_subnets(model, pod)
+            for network in parse_networks(subnet.spec.cidr_block)[:1]
+            if (count := subnet.available_ips(network.version)) is not None
+        ),
+    )
+
+
+def awaited_subnets(model: Model, pod: Pod) -> list[Subnet]:
+    """Return the subnets of the NICs that have no address yet. Raises UnreadError."""
+    providers = (
+        name for name in requested_providers(model, pod) if not pod.ovn_annotation("allocated", name)
+    )
+    names = {name for provider in providers for name in subnet_names(model, pod, provider)}
+    return [subnet for subnet in model.objects(Subnet) if subnet.name in names]
 
 
 def _object_checks(model: Model, subject: ObjectSubject, pod: Pod) -> list[Iterator[Problem]]:
     attachments = [item for key in NETWORK_ANNOTATIONS for item in parse_attachments(pod, key) or ()]
-    providers = [f"{item.name}.{item.namespace}{end}" for item in attachments for end in (".ovn", "")]
+    providers = requested_providers(model, pod)
     return [
         filter(None, (lacking_subnet(model, subject, pod, nic.provider) for nic in nics_of_pod(pod))),
-        invalid_annotations(subject, pod, [DEFAULT_PROVIDER, *providers]),
+        invalid_annotations(subject, pod, list(providers)),
         unusable_attachments(model, subject, attachments),
         missing_vip(model, subject, pod),
-        *(_check_nic(model, subject, pod, provider) for provider in (*providers, DEFAULT_PROVIDER)),
+        *(_check_nic(model, subject, pod, provider) for provider in providers),
     ]
 
 
@@ -200,25 +217,29 @@ def _check_nic(model: Model, subject: ObjectSubject, pod: Pod, provider: str) ->
         yield from unusable_family(subject, pod, provider, subnets)
     if subnets:
         yield from unready_subnets(model, subject, subnets)
-        yield from _check_allocation(model, subject, pod, provider, subnets)
+        for problem in _check_allocation(model, subject, pod, provider, subnets):
+            yield borrowed_subnet(model, subject, pod, provider) or problem
 
 
 def _check_allocation(
     model: Model, subject: ObjectSubject, pod: Pod, provider: str, subnets: Sequence[Subnet]
 ) -> Iterator[Problem]:
     request = partial(AddressRequest, model, subject, pod, subnets)
+    pools = pod.ovn_annotation("ip_pool", provider)
+    uses_namespace = not pools and is_default_network(pod, provider)
+    if uses_namespace:
+        yield from namespace_pools(model, subject, pod, subnets)
     if addresses := pod.ovn_annotation("ip_address", provider):
         yield from request(f"{provider}.kubernetes.io/ip_address").check_addresses(addresses)
     else:
         yield from full_subnets(model, subject, subnets)
-        pools = requested(model, pod, provider, "ip_pool")
         annotation = f"{provider}.kubernetes.io/ip_pool"
         if is_plain_address(pools.replace(";", ",").partition(",")[0].strip()):
             yield from request(annotation).check_list(pools)
         elif pools:
             yield from foreign_pool(model, subject, pod, provider)
             yield from unusable_pools(model, subject, pools.split(","), annotation)
-        else:
+        elif not (uses_namespace and requested(model, pod, DEFAULT_PROVIDER, "ip_pool")):
             yield from pooled_subnet(model, subject, subnets[0])
     if mac := pod.ovn_annotation("mac_address", provider):
         yield from request(f"{provider}.kubernetes.io/mac_address").check_unused(mac.lower())

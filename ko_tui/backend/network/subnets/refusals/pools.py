@@ -7,6 +7,8 @@ from typing import ClassVar
 
 from ko_tui.backend.access.kinds.ips import IPPool
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.network.subnets.refusals.annotations import MissingObject
@@ -16,8 +18,10 @@ from ko_tui.backend.network.subnets.refusals.subject import (
     OUT_OF_RANGE,
     Refusal,
     find_named,
+    requested,
 )
-from ko_tui.i18n import N_
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.addresses import parse_networks, split_list
 
 
 class FullPool(Refusal, frozen=True):
@@ -43,6 +47,26 @@ class UnreadyPool(FullPool, frozen=True):
     advice = N_("Correct the IPPool. kube-ovn-controller then sets up the pod automatically.")
     errors = ("NoAvailable", "NoSubnet")
     why: str
+
+
+class PoolLacksFamily(FullPool, frozen=True):
+    title = N_("IPPool {name} has no usable {family} address, but Subnet {subnet} is dual-stack")
+    advice = N_("Add {family} addresses to its spec.ips.")
+    family: str
+    subnet: str
+
+
+class NoPoolInSubnet(Refusal, frozen=True):
+    key = FullPool.key
+    title = N_("Namespace {namespace} is bound to IPPools, but to none of Subnet {subnets}")
+    evidence = N_("its pools: {pools_with_subnets}")
+    advice = N_(
+        "Add the namespace to spec.namespaces of an IPPool of {subnets}, or remove it from the other pools."
+    )
+    errors = (NO_ADDRESS,)
+    namespace: str
+    subnets: str
+    pools_with_subnets: str
 
 
 class ForeignPool(Refusal, frozen=True):
@@ -71,19 +95,36 @@ def foreign_pool(model: Model, subject: ObjectSubject, pod: Pod, provider: str) 
         yield ForeignPool(subject, pool.name, pool.spec.subnet, switch)
 
 
+def namespace_pools(
+    model: Model, subject: ObjectSubject, pod: Pod, subnets: Sequence[Subnet]
+) -> Iterator[Refusal]:
+    """Yield why no pool of its namespace serves a default NIC. The controller needs one even for a fixed address."""
+    names = split_list(requested(model, pod, DEFAULT_PROVIDER, "ip_pool"))
+    wanted = [subnet.name for subnet in subnets]
+    pools = filter(None, (find_named(model, IPPool, name) for name in names))
+    others = {pool.name: pool.spec.subnet for pool in pools if pool.spec.subnet not in wanted}
+    if candidates := [name for name in names if name not in others]:
+        yield from unusable_pools(model, subject, candidates, f"{DEFAULT_PROVIDER}.kubernetes.io/ip_pool")
+    elif others:
+        listed = join(
+            ", ", (tr("{name} of Subnet {subnet}", name=name, subnet=others[name]) for name in others)
+        )
+        yield NoPoolInSubnet(subject, pod.namespace, ", ".join(wanted), listed)
+
+
 def unusable_pools(
     model: Model, subject: ObjectSubject, names: Sequence[str], annotation: str
 ) -> Iterator[Refusal]:
-    """Yield the pools that do not exist or are not ready, and a problem if all are exhausted."""
+    """Yield the pools that do not exist or are not ready, and the problem of each if all are exhausted."""
     pools = {name: find_named(model, IPPool, name) for name in names}
     yield from (MissingObject(subject, "IPPool", name, annotation) for name in names if pools[name] is None)
     existing = [pool for pool in pools.values() if pool is not None]
     for pool in existing:
         if reason := _failed_reason(pool):
             yield UnreadyPool(subject, pool.name, reason)
-    if existing and all(map(_is_exhausted, existing)):
-        variant = FullPool if any(pool.used_ips(4) or pool.used_ips(6) for pool in existing) else EmptyPool
-        yield variant(subject, ", ".join(pool.name for pool in existing))
+    problems = [_why_exhausted(model, subject, pool) for pool in existing]
+    if all(problems):
+        yield from filter(None, problems)
 
 
 def _failed_reason(pool: IPPool) -> str:
@@ -91,9 +132,18 @@ def _failed_reason(pool: IPPool) -> str:
     return (ready.message or ready.reason) if ready and ready.status == "False" else ""
 
 
-def _is_exhausted(pool: IPPool) -> bool:
-    """Return whether a pool has no free address, or none of a family that it has given out."""
-    counts = [(pool.available_ips(family), pool.used_ips(family)) for family in (4, 6)]
-    return bool(pool.raw.status) and (
-        not any(free for free, _ in counts) or any(used and not free for free, used in counts)
-    )
+def _why_exhausted(model: Model, subject: ObjectSubject, pool: IPPool) -> Refusal | None:
+    """Return the problem of a pool that has no free address in one of the families of its subnet."""
+    subnet = find_named(model, Subnet, pool.spec.subnet)
+    if subnet is None or not pool.raw.status:
+        return None
+    versions = [network.version for network in parse_networks(subnet.spec.cidr_block)]
+    for version in versions:
+        if pool.available_ips(version):
+            continue
+        if pool.used_ips(version):
+            return FullPool(subject, pool.name)
+        if any(pool.available_ips(other) or pool.used_ips(other) for other in versions):
+            return PoolLacksFamily(subject, pool.name, f"IPv{version}", subnet.name)
+        return EmptyPool(subject, pool.name)
+    return None

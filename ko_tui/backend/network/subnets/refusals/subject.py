@@ -10,7 +10,7 @@ from typing import ClassVar, Self
 
 from msgspec.structs import astuple
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
+from ko_tui.backend.access.cluster.endpoints import Endpoint, has_port, nics_of_pod
 from ko_tui.backend.access.kinds.attachments import OBJECT_NAME
 from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.ips import IPPool
@@ -19,7 +19,7 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds
-from ko_tui.backend.model.facts.pod_events import awaits_controller, pending_pods
+from ko_tui.backend.model.facts.pod_events import awaits_controller, awaits_plugin, pending_pods
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
@@ -38,7 +38,7 @@ OUT_OF_RANGE = "AddressOutOfRange"
 
 
 class PendingPod(ObjectSubject, frozen=True):
-    """A pod that the controller should have set up by now. It depends on its namespace, subnets and pool."""
+    """A pod that should have an address by now. It depends on its namespace, subnets and pool."""
 
     @classmethod
     def all(cls, model: Model) -> Iterator[Self]:
@@ -83,7 +83,14 @@ class Refusal(ObjectProblem, frozen=True):
 
 @fact("Pod")
 def _overdue_pods(model: Model) -> Sequence[Endpoint]:
-    waiting = filter(awaits_controller, pending_pods(model.cluster))
+    pending = pending_pods(model.cluster)
+    return [
+        *_overdue(model, filter(awaits_controller, pending)),
+        *_overdue(model, filter(awaits_plugin, pending)),
+    ]
+
+
+def _overdue(model: Model, waiting: Iterable[Pod]) -> Sequence[Endpoint]:
     overdue = (pod for pod in waiting if scheduled_seconds(model.cluster, pod) > STARTUP_SECONDS)
     return workloads_in_turn(nics_of_pod(pod)[0] for pod in overdue)[:MAX_EXPLAINED]
 
@@ -103,11 +110,18 @@ def requested(model: Model, pod: Pod, provider: str, name: str) -> str:
 
 
 def subnet_names(model: Model, pod: Pod, provider: str) -> Sequence[str]:
-    """Return the subnets that a NIC may get its address from. They need not exist."""
+    """Return the subnets that a NIC may get its address from. They need not exist.
+
+    An attached NIC of Kube-OVN whose provider has no subnet gets that of the primary NIC.
+    """
     names = split_list(requested(model, pod, provider, "logical_switch"))
     if names or provider == DEFAULT_PROVIDER:
         return names
-    return [subnet.name for subnet in model.objects(Subnet) if subnet.provider == provider]
+    network = (
+        provider.rpartition(".")[0] if ".ovn." in provider else provider
+    )  # without the name of an interface
+    names = [subnet.name for subnet in model.objects(Subnet) if subnet.provider in (provider, network)]
+    return subnet_names(model, pod, DEFAULT_PROVIDER) if has_port(provider) and not names else names
 
 
 def find_named(model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:

@@ -1,0 +1,88 @@
+"""The result of a whole connection in one or two sentences, for ``status`` and ``why``."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from ko_tui.backend.commands.status.connections import FailedPodConnection, Target
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
+from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
+
+
+class ConnectionSummary(Struct, frozen=True):
+    """``reason`` is the key of the verdict, and ``place`` the pod or node whose kernel gave it, or ""."""
+
+    request: TraceRequest
+    outcome: Outcome
+    reason: str
+    why: str
+    fix: str = ""
+    cause: ObjectRef | None = None
+    place: str = ""
+    is_partial: bool = False
+
+    @property
+    def is_lost(self) -> bool:
+        return self.outcome in (Outcome.BLOCKED, Outcome.FAILS)
+
+    @property
+    def advice(self) -> str:
+        """The fix, or else the command that shows the whole path."""
+        request = self.request
+        template = N_("See where the packets are lost: ko-tui trace {pod} {destination} {protocol} {port}")
+        if not request.dst_port:
+            template = N_("See where the packets are lost: ko-tui trace {pod} {destination} icmp")
+        values = {
+            "destination": request.destination,
+            "protocol": str(request.protocol),
+            "port": request.dst_port,
+        }
+        return self.fix or tr(template, pod=request.source, **values)
+
+    def as_failure(self, pod: str, target: Target) -> FailedPodConnection:
+        """Return a lost connection as that of a NIC."""
+        request = self.request
+        return FailedPodConnection(
+            pod,
+            target,
+            self.reason,
+            self.why,
+            self.cause,
+            request.destination,
+            str(request.protocol),
+            request.dst_port,
+            is_intended=self.outcome is Outcome.BLOCKED,
+            is_partial=self.is_partial,
+            advice=self.advice,
+        )
+
+
+def summarize_connection(request: TraceRequest, result: TraceResult | KoError) -> ConnectionSummary:
+    """Return the summary of a trace, or of the error that prevented it."""
+    if isinstance(result, KoError):
+        is_loss = isinstance(result, VERDICT_ERRORS) and result.exit_code == 1
+        outcome = Outcome.FAILS if is_loss else Outcome.NOT_CHECKED
+        return ConnectionSummary(request, outcome, result.reason, result.what)
+    diagnosis = result.parts[-1].diagnosis
+    verdict = result.lost_reply or diagnosis.of_packet
+    sentences = [cause.title for cause in diagnosis.causes[:1]]
+    if result.outcome is not Outcome.BLOCKED or not sentences:
+        first = verdict if result.lost_reply or diagnosis.find({SERVICE_SUMMARY}) else diagnosis.deciding
+        sentences.insert(0, first.title if first.verdict is not Verdict.DELIVERED else diagnosis.headline)
+    return ConnectionSummary(
+        request,
+        result.outcome,
+        verdict.key,
+        join(" ", dict.fromkeys(sentences)),
+        next((step.text for step in diagnosis.next_steps), ""),
+        diagnosis.cause_object or verdict.cause,
+        verdict.facts.get("place", ""),
+        is_partial=diagnosis.verdict is Verdict.PARTLY,
+    )

@@ -1,0 +1,47 @@
+"""Trace the gateway check of the pods that the CNI plugin fails to connect."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.commands.pod_states.gateway_check import failed_gateway_check
+from ko_tui.backend.model.crashes import Crash, run_check
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.session_state import TracedExplanations, state_since_refresh
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
+from ko_tui.i18n import tr
+
+MAX_TRACED = 5  # findings
+
+
+class _Checks(TracedExplanations[Finding | None]):
+    """The gateway check of the first pod of each finding."""
+
+
+def with_gateway_checks(cluster: Cluster, findings: Sequence[Finding]) -> list[Finding]:
+    """Return the findings, with the cause in those of a failed gateway check."""
+    failed = [finding for finding in findings if finding.key == SetupFailed.key][:MAX_TRACED]
+    checks = state_since_refresh(cluster, _Checks)
+    checks.keep_only(failed)
+    explained = {}
+    for finding in failed:
+        step = run_check(checks.of, finding, partial(read_or, None, _trace, cluster, finding))
+        if isinstance(step, Crash):
+            return [*findings, step]
+        if step:
+            seen = tr("{pods}. For {pod}: {why}", pods=step.title, pod=finding.object, why=step.evidence)
+            explained[finding] = replace(finding, evidence=seen, next_step=step.next_step, cause=step.cause)
+    return [explained.get(finding, finding) for finding in findings]
+
+
+def _trace(cluster: Cluster, finding: Finding) -> Finding | None:
+    model = current_model(cluster)
+    pod = model.object(Pod, finding.object)
+    return failed_gateway_check(model, pod, finding.facts["error"]) if pod else None

@@ -1,0 +1,225 @@
+"""Follow the connections that a running pod needs, and give a step for each target."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.base import DEFAULT_VPC
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.pod_states.pod_network import passed_step
+from ko_tui.backend.commands.status.connection_summary import ConnectionSummary, summarize_connection
+from ko_tui.backend.commands.status.connections import (
+    STEP_NAMES,
+    TARGET_NAMES,
+    TARGET_PHRASES,
+    FailedPodConnection,
+    PodConnections,
+    Target,
+    TargetCheck,
+)
+from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state
+from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
+from ko_tui.backend.model.finding import Finding, Severity, quiet
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.round_trip import follow_connections
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.errors import KoError
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.packet import split_port
+
+NO_WAY_OUT = "connection.outside"
+_WITHOUT_ROUTE = ("no_route", "no_router", "kernel.no_route")
+_UNREAD = (PATH_UNREAD, "probe.not_run")
+
+
+class _Followed(NamedTuple):
+    """A connection with its result. ``address`` is where it goes, and ``limit`` what was left out."""
+
+    needed: NeededConnection
+    summary: ConnectionSummary
+    address: str
+    limit: str = ""
+
+    @property
+    def family(self) -> str:
+        return "IPv6" if ":" in self.address else "IPv4"
+
+    @property
+    def is_unrouted(self) -> bool:
+        """Whether a router or a node has no route, as is usual for a network without Internet access."""
+        return self.summary.reason in _WITHOUT_ROUTE and self.summary.place != self.needed.nic.display_key
+
+
+def connection_steps(
+    cluster: Cluster, needs: PodNeeds, traced: PodConnections, cancel: Cancel | None, *, probe: bool
+) -> list[Finding]:
+    """Return a step for each target, or why it is not reached. ``traced`` is what the logical flows do."""
+    needed = [*needs.gateways(), *needs.dns(traced.check("dns")), *needs.ways_out(for_probe=probe)]
+    results = follow_connections(cluster, [each.request for each in needed], cancel)
+    followed = [
+        _followed(cluster, each, result, cancel, probe=probe)
+        for each, result in zip(needed, results, strict=True)
+    ]
+    steps: list[Finding] = []
+    for target in TARGET_NAMES:
+        steps += _target_steps(
+            traced.check(target), [each for each in followed if each.needed.purpose == target]
+        )
+    steps += _outside_steps([each for each in followed if each.needed.purpose == "outside"])
+    return _without_consequences(steps)
+
+
+def _followed(
+    cluster: Cluster,
+    needed: NeededConnection,
+    result: TraceResult | KoError,
+    cancel: Cancel | None,
+    *,
+    probe: bool,
+) -> _Followed:
+    if isinstance(result, KoError):
+        return _Followed(needed, summarize_connection(needed.request, result), needed.request.destination)
+    if probe and needed.may_probe:
+        from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
+
+        result = with_probe(cluster, result, cancel or Cancel(), quiet)
+    limit = ""
+    if probe:
+        limit = tr("probed") if needed.may_probe else tr("not probed: the pinger has no external address")
+    elif any((step.part, step.kind) == ("wire", "untested") for step in result.flows.steps):
+        limit = tr("not tested between the nodes")
+    address = split_port(result.plan.dialled)[0]
+    return _Followed(needed, summarize_connection(needed.request, result), address, limit)
+
+
+def _target_steps(check: TargetCheck, followed: Sequence[_Followed]) -> Iterator[Finding]:
+    """Yield the losses on the way to a target, and the steps for its other connections."""
+    known = {failure.pod: failure for failure in check.failures}
+    failures = []
+    others = []
+    for each in followed:
+        if failure := _failure(check.target, each, known.pop(each.needed.nic.key, None)):
+            failures.append(failure)
+        else:
+            others.append(each)
+    yield from filter(None, map(_loss_step, (*failures, *known.values())))
+    yield from _other_steps(check.target, others)
+    if check.traced and not (followed or check.failures):
+        yield _logical_step(check)
+
+
+def _failure(
+    target: Target, each: _Followed, known: FailedPodConnection | None
+) -> FailedPodConnection | None:
+    """Return the loss of a connection. One that is ``known`` from the logical flows stands until it is delivered."""
+    summary = each.summary
+    if summary.outcome is Outcome.DELIVERED:
+        return None
+    if not summary.is_lost or (known and known.advice):
+        return known
+    failure = summary.as_failure(each.needed.nic.key, target)
+    if target == "dns" and summary.reason == "not_balanced" and not (known or summary.fix):
+        advice = tr("Create a VpcDns, or set a name server that its VPC reaches in the pod's dnsConfig.")
+        return replace(failure, advice=advice) if each.needed.nic.vpc != DEFAULT_VPC else failure
+    return replace(failure, is_intended=False) if known and known.problem else failure
+
+
+def _loss_step(failure: FailedPodConnection) -> Finding | None:
+    """Return the finding for a loss. A pod without DNS does not pass, even if a policy is the cause."""
+    if failure.is_intended and failure.target == "gateway":
+        title = tr("a policy blocks pings to its gateway {address}", address=failure.destination)
+        return Finding(Severity.INFO, POD_KEYS["gateway"], title, failure.why, facts=failure.packet)
+    state = pod_state(failure)
+    if state is None:
+        return None
+    severity = Severity.WARNING if failure.is_intended else state.severity
+    return replace(
+        state, severity=severity, facts={**state.facts, "reason": failure.reason}, cause=failure.cause
+    )
+
+
+def _outside_steps(followed: Sequence[_Followed]) -> Iterator[Finding]:
+    """Yield the steps for the way out. A family without a route is only mentioned if the other has one."""
+    lost = [each for each in followed if each.summary.is_lost]
+    others = [each for each in followed if not each.summary.is_lost]
+    if others and lost and lost[0].is_unrouted:
+        note = tr("no route for {family}", family=lost.pop().family)
+        others = [each._replace(limit=join("; ", filter(None, (each.limit, note)))) for each in others]
+    yield from _other_steps("outside", others)
+    for each in lost:
+        summary = each.summary
+        yield Finding(
+            Severity.INFO if each.is_unrouted or summary.outcome is Outcome.BLOCKED else Severity.WARNING,
+            NO_WAY_OUT,
+            tr("cannot reach external addresses such as {address}", address=each.address),
+            summary.why,
+            next_step=summary.advice,
+            facts={"pod": each.needed.nic.key, "destination": each.address, "reason": summary.reason},
+            cause=summary.cause,
+        )
+
+
+def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Iterator[Finding]:
+    """Yield a step for each connection that was not checked, and one for those that work alike."""
+    alike: dict[tuple[Outcome, str], list[str]] = {}
+    for each in followed:
+        summary = each.summary
+        if (
+            each.needed.is_physical
+            and target == "gateway"
+            and summary.outcome is not Outcome.DELIVERED
+            and summary.reason not in _UNREAD
+        ):
+            yield _unverified(target, tr("The gateway is on the physical network."))
+        elif summary.outcome is Outcome.NOT_CHECKED:
+            is_inside = target != "outside" and not each.needed.is_physical
+            yield _unverified(target, summary.why, is_unread=is_inside or summary.reason in _UNREAD)
+        else:
+            alike.setdefault((summary.outcome, each.limit), []).append(each.address)
+    for (outcome, limit), addresses in alike.items():
+        text = join("; ", filter(None, (", ".join(addresses), limit)))
+        yield _reached(target, outcome, outcome.headline(text))
+
+
+def _logical_step(check: TargetCheck) -> Finding:
+    if not check.unknown:
+        return _reached(check.target, Outcome.ALLOWED, Outcome.ALLOWED.label)
+    usual = tr("It depends on the physical network or on a proxy outside OVN.")
+    return _unverified(check.target, check.why_unknown or usual, is_unread=bool(check.unread_pods))
+
+
+def _reached(target: Target | Purpose, outcome: Outcome, evidence: str) -> Finding:
+    return passed_step("pod.traced", tr(STEP_NAMES[target]), evidence, target=target, outcome=outcome.value)
+
+
+def _unverified(target: Target | Purpose, why: str, *, is_unread: bool = False) -> Finding:
+    name = tr("external addresses") if target == "outside" else tr(TARGET_PHRASES[target])
+    return Finding(
+        Severity.UNKNOWN if is_unread else Severity.INFO,
+        "pod.unverified",
+        tr("The path to {name} was not checked", name=name),
+        why,
+        next_step=tr("Try it for real with --probe."),
+        facts={"target": target},
+    )
+
+
+def _without_consequences(steps: Sequence[Finding]) -> list[Finding]:
+    """Return the steps with only the first loss of a NIC for each cause. The API server needs a gateway."""
+    lacks_gateway = any(
+        step.key == POD_KEYS["gateway"] and step.severity is Severity.CRITICAL for step in steps
+    )
+    distinct: dict[object, Finding] = {}
+    for step in steps:
+        if "reason" in step.facts:
+            distinct.setdefault(
+                (step.facts["pod"], step.facts["reason"], step.cause and step.cause.path), step
+            )
+        elif not (lacks_gateway and step.facts.get("target") == "api"):
+            distinct[step] = step
+    return list(distinct.values())

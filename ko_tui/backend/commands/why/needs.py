@@ -1,0 +1,113 @@
+"""Choose the connections that a running pod needs: to its gateways, to DNS and out of the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from ipaddress import ip_address
+from typing import Literal, NamedTuple
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
+from ko_tui.backend.access.cluster.pods import PINGER
+from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.workloads import DaemonSet
+from ko_tui.backend.commands.status.connections import TargetCheck
+from ko_tui.backend.commands.status.tracing import cluster_dns
+from ko_tui.backend.commands.trace.resolver import name_servers
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.ovn.addresses import is_plain_address, split_addresses
+from ko_tui.ovn.packet import Protocol, is_address
+
+Purpose = Literal["gateway", "dns", "outside"]
+_PUBLIC_ADDRESSES = ("1.1.1.1", "2606:4700:4700::1111")  # only traced; the defaults of Kube-OVN's pinger
+_EXTERNAL_FLAG = "--external-address="
+
+
+class NeededConnection(NamedTuple):
+    """A ``request`` from a ``nic``. It ``is_physical`` if the gateway of that NIC is on a physical network."""
+
+    purpose: Purpose
+    nic: Endpoint
+    request: TraceRequest
+    is_physical: bool
+    may_probe: bool = True
+
+
+class PodNeeds:
+    """The connections of a ``pod`` and its attached NICs. ``endpoints`` has all Services."""
+
+    def __init__(self, cluster: Cluster, pod: Endpoint, endpoints: Sequence[Endpoint]) -> None:
+        self._cluster = cluster
+        self._pod = pod
+        self._endpoints = endpoints
+
+    def gateways(self) -> Iterator[NeededConnection]:
+        """Yield a ping for each address of each NIC."""
+        for nic in (self._pod, *self._pod.attached):
+            for address in split_addresses(nic.gateway):
+                if _can_send(nic, address):
+                    yield self._connection("gateway", nic, address, Protocol.ICMP)
+
+    def dns(self, traced: TargetCheck) -> Iterator[NeededConnection]:
+        """Yield a query to the first name server, if that is known and reached through OVN."""
+        if self._pod.kind == "attachment" or self._pod.host_network:
+            return
+        server = self._name_server(traced)
+        nic = self._pod.nic_to(server.ips if server else ())
+        if server and any(_can_send(nic, address) for address in server.ips):
+            yield self._connection("dns", nic, server.key, Protocol.UDP, 53)
+
+    def ways_out(self, *, for_probe: bool) -> Iterator[NeededConnection]:
+        """Yield a connection for each IP family. A probe pings only what the cluster's own pinger does."""
+        pinged = read_or((), _pinged_addresses, self._cluster) if for_probe else ()
+        nic = self._pod.nic_to(())
+        if nic.kind == "attachment" and not nic.has_default_route:
+            return
+        for public in _PUBLIC_ADDRESSES:
+            if not _can_send(nic, public):
+                continue
+            if own := [address for address in pinged if (":" in address) == (":" in public)]:
+                yield self._connection("outside", nic, own[0], Protocol.ICMP)
+            else:
+                yield self._connection("outside", nic, public, Protocol.TCP, 443)._replace(may_probe=False)
+
+    def _name_server(self, traced: TargetCheck) -> Endpoint | None:
+        pod = self._pod
+        services = [end for end in self._endpoints if end.kind == "service"]
+        is_by_kubelet = self._cluster.live and not pod.vm and not is_address(pod.resolver)
+        servers = read_or((), name_servers, self._cluster, pod) if is_by_kubelet else ()
+        address = next(iter(servers), pod.resolver)
+        if is_address(address):
+            return next(
+                (end for end in services if address in end.ips), Endpoint("address", address, ips=(address,))
+            )
+        if address == CLUSTER_DNS:
+            return cluster_dns(services)
+        packet = traced.packets.get(pod.key)  # an older snapshot lacks the dnsPolicy
+        return next((end for end in services if packet and end.key == packet.destination), None)
+
+    def _connection(
+        self, purpose: Purpose, nic: Endpoint, destination: str, protocol: Protocol, port: int = 0
+    ) -> NeededConnection:
+        subnet = read_or(None, current_model(self._cluster).object, Subnet, nic.switch)
+        is_physical = bool(subnet.spec.vlan and not subnet.spec.logical_gateway if subnet else nic.vlan)
+        request = TraceRequest(nic.key, destination, protocol, port, engine="local")
+        return NeededConnection(purpose, nic, request, is_physical)
+
+
+def _can_send(nic: Endpoint, address: str) -> bool:
+    """Return whether a NIC sends its packets for an address into OVN."""
+    if not (has_own_port(nic) and is_plain_address(address)):
+        return False
+    return bool(nic.ip(ip_address(address).version)) and not ip_address(address).is_loopback
+
+
+def _pinged_addresses(cluster: Cluster) -> list[str]:
+    """Return the external addresses that kube-ovn-pinger tests. Raises KoError."""
+    pinger = DaemonSet(cluster.source.get(DaemonSet.resource, cluster.namespace, PINGER))
+    flags = (flag for container in pinger.pod_spec.containers for flag in container.args or ())
+    values = [flag.removeprefix(_EXTERNAL_FLAG) for flag in flags if flag.startswith(_EXTERNAL_FLAG)]
+    return list(filter(is_plain_address, split_addresses(",".join(values))))

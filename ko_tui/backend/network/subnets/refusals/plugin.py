@@ -1,0 +1,71 @@
+"""Find the pods that have their addresses, and that the CNI plugin fails to connect."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from typing import Self
+
+from ko_tui.backend.access.cluster.endpoints import nics_of_pod
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.facts.events import plugin_error
+from ko_tui.backend.model.facts.pod_events import awaits_plugin
+from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.objects.subject import ObjectProblem
+from ko_tui.backend.network.ports.binding import Unbound
+from ko_tui.backend.network.subnets.refusals.providers import unusable_providers
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
+from ko_tui.i18n import N_
+from ko_tui.util.regex import regex
+
+_WRAPPING = regex(r".*RPC failed; request ip return \d+ (?:configure nic (?:\S+ for pod \S+ )?failed:? )?")
+_VALUES = regex(r"\S*[\d/]\S*")  # addresses, IDs and the names of pods
+
+
+class SetupFailed(ObjectProblem, frozen=True):
+    key = "pod.plugin"
+    title = N_("The CNI plugin cannot connect {name}")
+    many = N_("The CNI plugin cannot connect {count} pods")
+    brief = N_("the CNI plugin fails")
+    evidence = "{error}"
+    effect = N_("No network for {pods}.")
+    advice = N_("Find the cause and its fix: ko-tui why {name}")
+    error: str
+    nics: tuple[str, ...]
+    subnets: tuple[str, ...]
+
+    @property
+    def group(self) -> Hashable:
+        return self.key, self.subnets, _VALUES.sub("", self.error)
+
+    @property
+    def related(self) -> Iterable[str]:
+        return self.nics
+
+    def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
+        return {"pods": join_first([problem.label for problem in group], ", ")}
+
+    def explains(self, other: Problem) -> bool:
+        """kube-ovn-cni removes the interface after each failed attempt."""
+        return other.key == Unbound.key and other.subject.name in self.nics
+
+    def resolves(self, other: Problem) -> bool:
+        return True
+
+
+@PendingPod.check_kinds(Pod)
+def check_plugin(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
+    """Check why the kubelet gets no network for a pod. A reason in the objects counts if the error confirms it."""
+    if not awaits_plugin(pod):
+        return
+    error = _WRAPPING.sub("", plugin_error(model, pod.key))
+    for problem in read_or((), list, unusable_providers(model, subject, pod)):
+        if not error or "provider" in error:
+            yield problem
+            return
+    if error:
+        nics = nics_of_pod(pod)
+        yield SetupFailed(subject, error, tuple(nic.key for nic in nics), tuple(nic.switch for nic in nics))

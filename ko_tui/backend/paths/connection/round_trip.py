@@ -1,0 +1,74 @@
+"""Follow connections from socket to socket, as far as the cluster can be read."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.context_pool import ContextPool
+from ko_tui.backend.access.progress import check_cancelled
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
+from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.recorded import checked_replay, has_whole_path, recorded_connection
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.sender_port import (
+    LostAtGatewayError,
+    NoCommonFamilyError,
+    NoLocalEndpointError,
+)
+from ko_tui.backend.paths.trace.whole import trace_whole_path, with_address_resolution, with_return_path
+from ko_tui.errors import KoError
+
+VERDICT_ERRORS = (NoDestinationMacError, LostAtGatewayError, NoLocalEndpointError, NoCommonFamilyError)
+"""The errors of a plan that are a verdict on its connection."""
+_PARALLEL = 4  # connections
+
+
+def complete_connection(
+    cluster: Cluster, trace: TraceResult, *, cancel: Cancel | None, ovn_only: bool = False
+) -> TraceResult:
+    """Return the trace of a request with its reply, and with the kernels and the OpenFlow on its path."""
+    trace = with_return_path(cluster, trace, cancel=cancel)
+    if not ovn_only and has_whole_path(cluster, trace.plan):
+        from ko_tui.backend.paths.connection.verdict import with_whole_connection  # loads many parsers
+
+        recording = recorded_connection(cluster, trace.plan)
+        trace = with_whole_connection(cluster, trace)
+        trace = checked_replay(trace, recording) if recording else trace
+    return trace if trace.flows.steps else with_address_resolution(cluster, trace)
+
+
+def follow_connections(
+    cluster: Cluster, requests: Sequence[TraceRequest], cancel: Cancel | None
+) -> list[TraceResult | KoError]:
+    """Return the whole connection or the error of each request. Raises only when cancelled."""
+    plans = [_plan(cluster, request) for request in requests]
+    follow = partial(_follow, cluster, cancel)
+    if not cluster.live:
+        return list(map(follow, plans))
+    from ko_tui.backend.paths.connection.verdict import prefetch_connections  # loads many parsers
+
+    prefetch_connections(cluster, [plan for plan in plans if isinstance(plan, TracePlan)])
+    with ContextPool(_PARALLEL, thread_name_prefix="ko-connection") as pool:  # a trace waits for cluster.pool
+        return list(pool.map(follow, plans))
+
+
+def _plan(cluster: Cluster, request: TraceRequest) -> TracePlan | KoError:
+    try:
+        return make_plan(cluster, request)
+    except KoError as error:
+        return error
+
+
+def _follow(cluster: Cluster, cancel: Cancel | None, plan: TracePlan | KoError) -> TraceResult | KoError:
+    check_cancelled()
+    if isinstance(plan, KoError):
+        return plan
+    try:
+        return complete_connection(cluster, trace_whole_path(cluster, plan, cancel=cancel), cancel=cancel)
+    except KoError as error:
+        check_cancelled()
+        return error

@@ -1,0 +1,122 @@
+"""Compare ``why POD`` and ``status`` with real connections to the gateway, to DNS and out of the cluster."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from ipaddress import ip_network
+from typing import Any, Literal
+
+from ko_tui.backend.model.crashes import CRASHED
+from tests.support.generated_faults.change import Change
+from tests.support.generated_faults.connections import PLAIN_PODS, POOL, Connection, to_dns, works
+from tests.support.generated_faults.grades import Answer
+from tests.support.lab import topology
+from tests.support.lab.places import NETNS, LabFailed
+from tests.support.lab.running import RunningLab
+from tests.support.lab.sockets import inside
+from tests.support.lab.topology import Pod
+
+HealthGrade = Literal["right", "not checked", "only with --probe", "false pass", "false alarm", "error"]
+_TIMEOUTS = (0.15, 0.5, 1.5)
+_PODS = {pod.key: pod for pod in (*topology.PODS, *POOL)}
+_Finding = Mapping[str, Any]
+
+
+@dataclass(frozen=True)
+class HealthResult:
+    """One answer. ``is_cut_off`` if the pod really cannot reach its gateway or DNS."""
+
+    command: str
+    grade: HealthGrade
+    is_cut_off: bool
+    text: str
+    number: int = 0
+
+    @property
+    def is_miss(self) -> bool:
+        return self.grade in ("false pass", "false alarm", "error")
+
+    def __str__(self) -> str:
+        truth = "the pod is cut off" if self.is_cut_off else "the pod reaches its gateway and DNS"
+        return f"{self.number} {self.grade.upper()}: {self.command}; {truth}\n    {self.text}"
+
+
+def judge_health(
+    lab: RunningLab, connection: Connection, changes: Sequence[Change], run: Callable[..., Answer]
+) -> Iterator[HealthResult]:
+    """Yield the results for a pod of a connection, and for the cluster. The ``changes`` are in effect."""
+    pod = next((end.pod for end in connection.ends if end.pod), PLAIN_PODS[0])
+    is_cut_off = not (_reaches_dns(lab, pod) and all(_pings(lab, pod, address) for address in _gateways(pod)))
+    has_faults = any(change.layer != "refusal" for change in changes)
+    for words in (("why", pod.key), ("status",)):
+        answer = run(*words)
+        findings = [item for item in answer.document.get("findings", ()) if item["severity"] != "info"]
+        alarms = [item for item in findings if item["severity"] in ("critical", "warning")]
+        grade: HealthGrade = "not checked" if answer.status == 3 else "right"
+        if "findings" not in answer.document or any(item["key"] == CRASHED for item in findings):
+            grade = "error"
+        elif any(_is_false(lab, alarm, has_faults=has_faults) for alarm in alarms):
+            grade = "false alarm"
+        elif words[0] == "why" and is_cut_off and answer.status == 0:
+            is_on_wire = any(change.layer == "wire" for change in changes)
+            grade = "only with --probe" if is_on_wire and _probe_fails(run, pod) else "false pass"
+        lines = (f"{item['key']}: {item['title']} {item.get('evidence', '')}" for item in findings)
+        text = "\n    ".join((f"{' '.join(words)}: exit {answer.status}", *lines))
+        yield HealthResult(words[0], grade, is_cut_off, text)
+
+
+def _probe_fails(run: Callable[..., Answer], pod: Pod) -> bool:
+    findings = run("why", pod.key, "--probe").document["findings"]
+    return any(item["key"] in ("connection.gateway", "connection.dns") for item in findings)
+
+
+def _is_false(lab: RunningLab, alarm: _Finding, *, has_faults: bool) -> bool:
+    """Return whether an alarm names a connection that works, or another fault although nothing was changed."""
+    family, _, target = alarm["key"].partition(".")
+    if family not in ("connection", "unreachable") or target == "api":
+        return not has_faults
+    pod = _PODS[alarm["facts"]["pod"].partition("@")[0]]
+    if target == "dns":
+        return _reaches_dns(lab, pod)
+    return (_pings if target == "gateway" else _connects_outside)(lab, pod, alarm["facts"]["destination"])
+
+
+def _gateways(pod: Pod) -> list[str]:
+    """Return the first address of each of its networks."""
+    networks = (ip_network((address, 112 if ":" in address else 16), strict=False) for address in pod.ips)
+    return [str(network[1]) for network in networks]
+
+
+def _reaches_dns(lab: RunningLab, pod: Pod) -> bool:
+    return works(lab.cluster, to_dns(pod), *_TIMEOUTS)
+
+
+def _pings(lab: RunningLab, pod: Pod, address: str) -> bool:
+    try:
+        lab.shell(pod.key, f"ping -c 1 -i 0.2 -w 2 {address}")
+    except LabFailed:
+        return False
+    return True
+
+
+def _connects_outside(lab: RunningLab, pod: Pod, address: str) -> bool:
+    """Return whether a pod connects to an address, which the namespace ``wire`` has meanwhile."""
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    wire, own = (NETNS / lab.cluster.netns(place) for place in ("wire", pod.key))
+    lab.shell("wire", f"ip address add {address} dev lo")
+    try:
+        with (
+            inside(wire, lambda: socket.create_server((address, 443), family=family)) as server,
+            inside(own, lambda: socket.socket(family)) as client,
+        ):
+            client.settimeout(2)
+            server.settimeout(2)
+            client.connect((address, 443))
+            server.accept()[0].close()
+    except OSError:
+        return False
+    finally:
+        lab.shell("wire", f"ip address del {address} dev lo")
+    return True
