@@ -9,7 +9,7 @@ import pytest
 from tests.support.generated_faults.grades import WRONG
 from tests.support.generated_faults.large_services import LargeServicesLab
 from tests.support.generated_faults.scenarios import SCENARIOS, generate
-from tests.support.generated_faults.states import judge
+from tests.support.generated_faults.states import judge, judge_why_and_status
 from tests.support.lab.running import RunningLab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -29,3 +29,9 @@ def test_verdict_is_not_false(lab: RunningLab, number: int, scenario: str) -> No
         assert not result.skipped, str(result)
         assert result.grade not in WRONG, str(result)
         assert result.claim.outcome, str(result)
+
+
+@pytest.mark.parametrize("number", range(4))
+def test_why_and_status_are_not_false(lab: RunningLab, number: int) -> None:
+    for result in judge_why_and_status(lab, generate(SEED, number, "dns")):
+        assert not result.is_miss, str(result)

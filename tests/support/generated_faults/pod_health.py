@@ -13,7 +13,7 @@ from tests.support.generated_faults.change import Change
 from tests.support.generated_faults.connections import PLAIN_PODS, POOL, Connection, to_dns, works
 from tests.support.generated_faults.grades import Answer
 from tests.support.lab import topology
-from tests.support.lab.places import NETNS, LabFailed
+from tests.support.lab.places import NETNS
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import inside
 from tests.support.lab.topology import Pod
@@ -94,11 +94,7 @@ def _reaches_dns(lab: RunningLab, pod: Pod) -> bool:
 
 
 def _pings(lab: RunningLab, pod: Pod, address: str) -> bool:
-    try:
-        lab.shell(pod.key, f"ping -c 1 -i 0.2 -w 2 {address}")
-    except LabFailed:
-        return False
-    return True
+    return lab.shell(pod.key, f"ping -c 1 -i 0.2 -w 2 {address}").returncode == 0
 
 
 def _connects_outside(lab: RunningLab, pod: Pod, address: str) -> bool:

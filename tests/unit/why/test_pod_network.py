@@ -7,17 +7,12 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.commands.pod_states.pod_network import _with_advice_of_error, pod_network
+from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.commands.why.query import explain_network
 from ko_tui.backend.model.finding import PASSED
-from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
-from ko_tui.backend.network.ports.binding import NeverPlugged
-from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.network.subnets.refusals.subject import subnet_names
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.outputs.explain import explain_state
@@ -136,10 +131,3 @@ def test_a_node_that_does_not_exist_is_the_cause() -> None:
         "critical",
         "Node gone does not exist",
     )
-
-
-def test_the_error_in_an_event_explains_a_missing_interface() -> None:
-    error = "configure nic failed network 192.168.100.10/24 with gateway 192.168.100.1 is not ready for interface eth0"
-    step = finding_of(NeverPlugged(Port("under/a", "node1", "a.under"), ""), "kube-system")
-    explained = _with_advice_of_error(step, Event(KubeObject(message=SANDBOX + error)).plugin_error)
-    assert "192.168.100.1 " in explained.effect and explained.next_step != step.next_step

@@ -22,7 +22,7 @@ from ko_tui.backend.commands.status.consequences import with_problems
 from ko_tui.backend.commands.status.model import PORTS
 from ko_tui.backend.commands.status.schedule import MAX_NODES
 from ko_tui.backend.commands.status.suspects import suspect_nodes
-from ko_tui.backend.commands.status.tracing import target_backends, trace_few
+from ko_tui.backend.commands.status.tracing import MAX_SERVERS, target_backends, trace_few
 from ko_tui.backend.model.budget import Budget, choose_pods, has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.crashes import Crash, run_check
@@ -41,9 +41,8 @@ from ko_tui.backend.network.objects.references import Referrer
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.network.row_checks import pod_subjects, subject_of
 from ko_tui.backend.network.subjects import service_subjects
+from ko_tui.backend.network.subnets.ip_objects import ReportedAddress
 from ko_tui.errors import KoError
-
-MAX_SERVERS = 4  # of DNS and the API, whose nodes are queried for the sake of their clients
 
 
 class FewEndpoints:
@@ -113,7 +112,7 @@ class FewEndpoints:
             if end.kind == "service":
                 yield from service_subjects(end.title)
             elif end.kind != "node":
-                yield Referrer.named(Pod, end.pod_key)
+                yield from (Referrer.named(Pod, end.pod_key), ReportedAddress.named(Pod, end.pod_key))
         nics = (nic for end in self._selected if end.kind != "service" for nic in (end, *end.attached))
         yield from pod_subjects(model, list(dict.fromkeys(nics)))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ko_tui.backend.commands.status.connections import FailedPodConnection, Target
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
 from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
@@ -72,17 +73,26 @@ def summarize_connection(request: TraceRequest, result: TraceResult | KoError) -
         return ConnectionSummary(request, outcome, result.reason, result.what)
     diagnosis = result.parts[-1].diagnosis
     verdict = result.lost_reply or diagnosis.of_packet
-    sentences = [cause.title for cause in diagnosis.causes[:1]]
-    if result.outcome is not Outcome.BLOCKED or not sentences:
-        first = verdict if result.lost_reply or diagnosis.find({SERVICE_SUMMARY}) else diagnosis.deciding
-        sentences.insert(0, first.title if first.verdict is not Verdict.DELIVERED else diagnosis.headline)
     return ConnectionSummary(
         request,
         result.outcome,
         verdict.key,
-        join(" ", dict.fromkeys(sentences)),
+        _describe(result, verdict),
         next((step.text for step in diagnosis.next_steps), ""),
         diagnosis.cause_object or verdict.cause,
         verdict.facts.get("place", ""),
         is_partial=diagnosis.verdict is Verdict.PARTLY,
     )
+
+
+def _describe(result: TraceResult, verdict: Finding) -> str:
+    """Return the verdict and its cause. For a Service, these are about one endpoint that fails."""
+    diagnosis = result.parts[-1].diagnosis
+    is_specific = result.lost_reply or diagnosis.deciding.key == SERVICE_SUMMARY
+    title = verdict.title if is_specific and verdict.verdict is not Verdict.DELIVERED else diagnosis.headline
+    cause = diagnosis.causes[0] if diagnosis.causes else None
+    if cause is None or (result.works is None and not diagnosis.find({SERVICE_SUMMARY})):
+        return title
+    if result.outcome is Outcome.BLOCKED:
+        return join(" ", (result.headline, cause.title))
+    return cause.title if title in cause.title else join(" ", (title, cause.title))

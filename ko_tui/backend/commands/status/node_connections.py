@@ -5,7 +5,7 @@ An open screen keeps the results, and renews them in turns.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -22,8 +22,10 @@ from ko_tui.backend.commands.status.connection_summary import ConnectionSummary,
 from ko_tui.backend.commands.status.connections import NodeConnection, PodConnections, Target
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.suspects import faulty_nodes
+from ko_tui.backend.commands.status.tracing import MAX_SERVERS, dns_servers
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.crashes import Crash, collecting_crashes, run_check
+from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.session_state import state_since_refresh
 from ko_tui.backend.model.simulator import update_southbound
@@ -109,13 +111,22 @@ def _follow_samples(
 ) -> dict[str, NodeConnection]:
     """Follow a connection of each node. A loss counts if it outlasts the delay of ovn-controller."""
     samples = read_or((), _choose_samples, cluster, connections, nodes)
-    followed = _follow(cluster, samples, cancel)
+    followed = _follow(cluster, list(_to_one_server(cluster, samples)), cancel)
     lost = [sample for sample in samples if followed[sample.pod.node].failure]
     if lost and not (cancel or Cancel()).wait(cluster.options.timing.settle):
         with fresh_facts(), question():
             read_or(None, update_southbound, cluster, cancel)
             followed |= _follow(cluster, lost, cancel)
     return followed
+
+
+def _to_one_server(cluster: Cluster, samples: Sequence[_Sample]) -> Iterator[_Sample]:
+    """Yield the samples, each for one of a few DNS servers, so that their cost does not grow with those."""
+    for number, sample in enumerate(samples):
+        service = read_or(None, find_endpoint, cluster, sample.request.destination, "")
+        servers = dns_servers(cluster, service, sample.pod) if service else []
+        backend = servers[(number + 1) % min(len(servers), MAX_SERVERS)] if servers else ""
+        yield sample._replace(request=replace(sample.request, backend=backend))
 
 
 def _follow(cluster: Cluster, samples: Sequence[_Sample], cancel: Cancel | None) -> dict[str, NodeConnection]:
@@ -134,7 +145,7 @@ def _node_connection(sample: _Sample, summary: ConnectionSummary) -> NodeConnect
     # The pod's own firewall is no fault of the cluster, and the pod may have been deleted meanwhile.
     if summary.place == pod.display_key or summary.reason == "ended" or summary.outcome is Outcome.BLOCKED:
         return replace(connection, outcome=Outcome.NOT_CHECKED)
-    why = tr("{why} Other pods on {node} were not checked for this.", why=summary.why, node=pod.node)
+    why = tr("{why} (one pod on each node was tested)", why=summary.why)
     return replace(connection, failure=replace(summary.as_failure(pod.key, sample.target), why=why))
 
 

@@ -37,7 +37,7 @@ from ko_tui.backend.model.names.lookup import nics_by_port_binding, service_port
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.backend.network.services.endpoints import backend_addresses
+from ko_tui.backend.network.services.endpoints import backend_addresses, known_backends
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, UNCONFIRMED
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach
@@ -53,6 +53,7 @@ NO_VPC_DNS = "no_vpc_dns"
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
 _UNREAD = (PATH_UNREAD, UNCONFIRMED, "not_traced")
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
+MAX_SERVERS = 4  # of DNS and the API, whose nodes are queried for the sake of their clients
 MAX_FEW = 150
 """The number of endpoints up to which their own checks and traces cost less than those of a large cluster."""
 
@@ -313,6 +314,13 @@ def target_backends(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[End
     addresses = {ip for service in target_services(endpoints) for ip in backend_addresses(cluster, service)}
     nodes = [end for end in endpoints if end.kind == "node" and not addresses.isdisjoint(end.ips)]
     return [*nics_by_port_binding(cluster, addresses), *nodes]
+
+
+def dns_servers(cluster: Cluster, service: Endpoint, pod: Endpoint) -> list[str]:
+    """Return the addresses of the other pods that serve a DNS Service, in the IP family of a trace from a pod."""
+    is_ipv6 = not (pod.ip(4) and service.ip(4))
+    addresses = {backend.address for backend in known_backends(cluster, service) if backend.ready}
+    return sorted(address for address in addresses if (":" in address) == is_ipv6 and address not in pod.ips)
 
 
 def trace_few(

@@ -59,7 +59,11 @@ def connection_steps(
     cluster: Cluster, needs: PodNeeds, traced: PodConnections, cancel: Cancel | None, *, probe: bool
 ) -> list[Finding]:
     """Return a step for each target, or why it is not reached. ``traced`` is what the logical flows do."""
-    needed = [*needs.gateways(), *needs.dns(traced.check("dns")), *needs.ways_out(for_probe=probe)]
+    needed = [
+        *needs.gateways(),
+        *needs.dns(traced.check("dns"), for_probe=probe),
+        *needs.ways_out(for_probe=probe),
+    ]
     results = follow_connections(cluster, [each.request for each in needed], cancel)
     followed = [
         _followed(cluster, each, result, cancel, probe=probe)
@@ -84,6 +88,14 @@ def _followed(
 ) -> _Followed:
     if isinstance(result, KoError):
         return _Followed(needed, summarize_connection(needed.request, result), needed.request.destination)
+    if needed.request.backend and result.works:
+        summary = replace(summarize_connection(needed.request, result), outcome=Outcome.ALLOWED)
+        return _Followed(needed, summary, split_port(result.plan.dialled)[0], tr("one server was read"))
+    if needed.request.backend:  # the other servers decide whether it is an outage
+        needed = needed._replace(request=replace(needed.request, backend=""))
+        return _followed(
+            cluster, needed, follow_connections(cluster, [needed.request], cancel)[0], cancel, probe=probe
+        )
     if probe and needed.may_probe:
         from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
 

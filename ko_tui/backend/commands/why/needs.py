@@ -6,6 +6,8 @@ from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
 from typing import Literal, NamedTuple
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.access.cluster.pods import PINGER
@@ -13,7 +15,7 @@ from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.workloads import DaemonSet
 from ko_tui.backend.commands.status.connections import TargetCheck
-from ko_tui.backend.commands.status.tracing import cluster_dns
+from ko_tui.backend.commands.status.tracing import MAX_SERVERS, cluster_dns, dns_servers
 from ko_tui.backend.commands.trace.resolver import name_servers
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.unread import read_or
@@ -51,14 +53,20 @@ class PodNeeds:
                 if _can_send(nic, address):
                     yield self._connection("gateway", nic, address, Protocol.ICMP)
 
-    def dns(self, traced: TargetCheck) -> Iterator[NeededConnection]:
-        """Yield a query to the first name server, if that is known and reached through OVN."""
+    def dns(self, traced: TargetCheck, *, for_probe: bool) -> Iterator[NeededConnection]:
+        """Yield a query to the first name server, if that is known and reached through OVN.
+
+        Of a Service with many endpoints, only one is followed.
+        """
         if self._pod.kind == "attachment" or self._pod.host_network:
             return
         server = self._name_server(traced)
         nic = self._pod.nic_to(server.ips if server else ())
         if server and any(_can_send(nic, address) for address in server.ips):
-            yield self._connection("dns", nic, server.key, Protocol.UDP, 53)
+            query = self._connection("dns", nic, server.key, Protocol.UDP, 53)
+            servers = dns_servers(self._cluster, server, nic)
+            backend = servers[0] if len(servers) > MAX_SERVERS and not for_probe else ""
+            yield query._replace(request=replace(query.request, backend=backend))
 
     def ways_out(self, *, for_probe: bool) -> Iterator[NeededConnection]:
         """Yield a connection for each IP family. A probe pings only what the cluster's own pinger does."""

@@ -76,7 +76,6 @@ from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.selected_pods import why_empty
 from ko_tui.backend.network.subjects import service_subjects
-from ko_tui.backend.network.subnets.ip_objects import check_reported_address
 from ko_tui.backend.network.subnets.manifests import check_applied_subnets
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.network.subnets.refusals.providers import check_own_subnets
@@ -327,7 +326,7 @@ def _other_problems(
 def _manifest_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
     if pod := model.object(Pod, nic.pod_key):
         subject = Outlier.of(pod)
-        for check in (check_features, check_applied_subnets, check_own_subnets, check_reported_address):
+        for check in (check_features, check_applied_subnets, check_own_subnets):
             yield from (finding_of(problem, model.namespace) for problem in check(model, subject, pod))
 
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import chain
 from sys import intern
+from typing import Self
 
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.kinds.ips import IP
@@ -57,6 +58,7 @@ class ReassignedAddress(ObjectProblem, frozen=True):
     delay = OBJECT_DELAY
     title = N_("Pod {name} runs with another address than Kube-OVN has assigned to it")
     many = N_("{count} pods run with other addresses than Kube-OVN has assigned to them")
+    brief = N_("it runs with another address than assigned")
     evidence = N_("{reported} in its status, {address} in its annotation and its IP object")
     effect = N_("Services use the address in its status, and OVN the other one.")
     advice = N_("Recreate the pod ({interrupts_pod}).")
@@ -162,12 +164,15 @@ def _reports_other_address(pod: Pod) -> bool:
 _WITH_OTHER_ADDRESS = Index("Pod", lambda pod: [(None, pod.key)] if _reports_other_address(pod) else ())
 
 
-@Outlier.search
-def _with_other_address(model: Model) -> Iterable[Outlier]:
-    return [Outlier.named(Pod, key) for key in model.lookup(_WITH_OTHER_ADDRESS, None)]
+class ReportedAddress(ObjectSubject, frozen=True):
+    """A pod, for the check of the address in its status, which lists no IP objects."""
+
+    @classmethod
+    def all(cls, model: Model) -> Iterator[Self]:
+        return (cls.named(Pod, key) for key in sorted(model.lookup(_WITH_OTHER_ADDRESS, None)))
 
 
-@Outlier.check_kinds(Pod)
+@ReportedAddress.check_kinds(Pod)
 def check_reported_address(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
     """Check that the kubelet reports the assigned address. One outside of all subnets is from another CNI."""
     if not _reports_other_address(pod):

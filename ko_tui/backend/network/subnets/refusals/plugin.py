@@ -13,7 +13,6 @@ from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import ObjectProblem
 from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.subnets.refusals.providers import unusable_providers
@@ -62,10 +61,9 @@ def check_plugin(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Pro
     if not awaits_plugin(pod):
         return
     error = _WRAPPING.sub("", plugin_error(model, pod.key))
-    for problem in read_or((), list, unusable_providers(model, subject, pod)):
-        if not error or "provider" in error:
-            yield problem
-            return
-    if error:
+    may_be_provider = not error or "provider" in error
+    if may_be_provider and (problem := next(unusable_providers(model, subject, pod), None)):
+        yield problem
+    elif error:
         nics = nics_of_pod(pod)
         yield SetupFailed(subject, error, tuple(nic.key for nic in nics), tuple(nic.switch for nic in nics))
