@@ -15,13 +15,14 @@ from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, Severity, caused_by, plain_facts
 from ko_tui.backend.model.packet_findings import SEVERITY_OF
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import DaemonProblem, LoggedError, Problem
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.verdict import Verdict
 
 MAX_NAMES = 10  # objects that one finding lists
+MAX_LOGS = 2  # that one finding quotes
 
 
 def finding_of(problem: Problem, namespace: str) -> Finding:
@@ -40,13 +41,14 @@ def cluster_findings(
     merged = {key: _merged(group, namespace) for key, group in groups.items()}
     for key, group in groups.items():
         if root := merged.get((key[1], None)):
-            merged[key] = caused_by(merged[key], root)
+            merged[key] = caused_by(_merged(group, namespace, root.evidence), root)
             if all(causes[problem].resolves(problem) for problem in group):
                 merged[key] = replace(merged[key], next_step="")
     return list(merged.values())
 
 
-def _merged(problems: Sequence[Problem], namespace: str) -> Finding:
+def _merged(problems: Sequence[Problem], namespace: str, shown: str = "") -> Finding:
+    """Log lines that are ``shown`` in the evidence of the cause are left out."""
     first = problems[0]
     by_label = {problem.label: problem for problem in problems}
     objects = sorted({name for problem in problems for name in (problem.about, *problem.nodes)})
@@ -67,7 +69,7 @@ def _merged(problems: Sequence[Problem], namespace: str) -> Finding:
                 for label, problem in by_label.items()
             ]
         )
-    return Finding(
+    finding = Finding(
         first.severity,
         first.key,
         title,
@@ -77,6 +79,32 @@ def _merged(problems: Sequence[Problem], namespace: str) -> Finding:
         first.about,
         plain_facts(facts),
         first.owner,
+    )
+    return with_logged(
+        finding, [each for each in _logged(problems) if not each.line or each.line not in shown]
+    )
+
+
+def _logged(problems: Iterable[Problem]) -> list[LoggedError]:
+    """Return what the daemons of problems have logged: each message once, known causes first."""
+    distinct: dict[tuple[str, bool], LoggedError] = {}
+    for problem in problems:
+        if isinstance(problem, DaemonProblem) and (logged := problem.logged):
+            distinct.setdefault((logged.message, bool(logged.line)), logged)
+    return sorted(distinct.values(), key=lambda logged: not logged.cause)[:MAX_LOGS]
+
+
+def with_logged(finding: Finding, errors: Sequence[LoggedError]) -> Finding:
+    """Return a finding with the evidence of logs after its own, and their advice before its own."""
+    if not errors:
+        return finding
+    own = finding.evidence
+    if own and not english(own).endswith("."):
+        own = tr("{text}.", text=own)
+    return replace(
+        finding,
+        evidence=join(" ", filter(None, (own, *(error.evidence for error in errors)))),
+        next_step=join(" ", filter(None, (errors[0].advice, finding.next_step))),
     )
 
 
@@ -114,6 +142,9 @@ def path_finding(problem: Problem, verdict: Verdict | None, namespace: str) -> F
     """Return the finding for a packet that a problem affects. Its title is whole sentences."""
     finding = finding_of(problem, namespace)
     title = tr("{text}.", text=finding.title)
+    for logged in _logged([problem]):
+        if logged.cause or logged.line:
+            title = join(" ", (title, logged.cause or logged.evidence))
     if verdict is not Verdict.DROPPED and finding.effect:
         title = join(" ", (title, finding.effect))
     severity = Severity.WARNING if verdict is None else SEVERITY_OF[verdict]

@@ -210,6 +210,27 @@ class Problem(Struct, frozen=True):
         return False
 
 
+class LoggedError(Struct, frozen=True):
+    """What a log shows about a failure. ``message`` is the key of a known ``line``, and ``cause`` its meaning."""
+
+    evidence: str
+    line: str = ""
+    message: str = ""
+    cause: str = ""
+    advice: str = ""
+
+
+class DaemonProblem(Problem, frozen=True, kw_only=True):
+    """A daemon fails at its job. Its findings include what it has ``logged``; see ``network/daemon_errors.py``."""
+
+    logged: LoggedError | None = None
+
+    def facts(self) -> dict[str, object]:
+        facts = super().facts()
+        del facts["logged"]
+        return facts | {"message": self.logged.message, "line": self.logged.line} if self.logged else facts
+
+
 class ObservedLoss(Problem, frozen=True):
     """Packets that were lost. The subject that observed this may be healthy."""
 

@@ -80,20 +80,22 @@ def pod_fact(function: Callable[[Cluster, KubeObject, *Ts], T]) -> Callable[[Clu
     return read
 
 
-def log_fact(function: Callable[[Cluster, str], T]) -> Callable[[Model, str], T]:
-    """Decorate a function that reads the logs of a node. After an error, each question tries once."""
+def log_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str, *Ts], T]:
+    """Decorate a function that reads logs on a node. After an error, each question tries once."""
 
-    def fetch(cluster: Cluster, node: str) -> T | KoError:
+    def fetch(cluster: Cluster, node: str, *arguments: *Ts) -> T | KoError:
         try:
-            return function(cluster, node)
+            return function(cluster, node, *arguments)
         except (RequestCancelledError, ExecCancelledError):
             raise
         except KoError as error:
             return error
 
     @wraps(function)
-    def read(model: Model, node: str) -> T:
-        get = partial(model.cluster.cache.get, (read, node), partial(fetch, model.cluster, node))
+    def read(model: Model, node: str, *arguments: *Ts) -> T:
+        get = partial(
+            model.cluster.cache.get, (read, node, *arguments), lambda: fetch(model.cluster, node, *arguments)
+        )
         outcome: T | KoError = get(max_age=max(model.node_max_age(node, LOG_AGE), LOG_AGE)).value
         if isinstance(outcome, KoError):
             outcome = get(max_age=THIS_QUESTION).value

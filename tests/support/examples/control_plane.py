@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
 from ko_tui.backend.access.source import ENDPOINT_SLICES, ExecResult, ExecTimeoutError
+from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.restore_journal import HELPER_APP
 from ko_tui.backend.network.control_plane import (
+    certificates,
     components,
     controller,
+    disks,
     growth,
     invalid_rows,
     leaders,
@@ -77,6 +81,16 @@ def _replace(kind: str, name: str, old: str, new: str) -> _Change:
         item.update(json.loads(re.sub(old, new, json.dumps(item))))
 
     return lambda cluster: cluster.edit_object(kind, f"kube-system/{name}", edit)
+
+
+def expire_certificates(cluster: ChangedCluster, days: float, lifetime: int = 3650, cas: int = 1) -> None:
+    """Let both certificates end in so many days."""
+    start, end = (
+        time.strftime("%b %e %T %Y GMT", time.gmtime(cluster_now(cluster.session) + 86400 * offset))
+        for offset in (days - lifetime, days)
+    )
+    _output("openssl", f"notBefore={start}\nnotAfter={end}\n", *ALL)(cluster)
+    _output("grep -c BEGIN", f"{cas}\n", *ALL)(cluster)
 
 
 def _lose_quorum(cluster: ChangedCluster) -> None:
@@ -204,6 +218,9 @@ EXAMPLES = [
     Example(
         startup.PodFails, KUBE_OVN, _update("Pod", _POD, "status", containerStatuses=_CRASHING), about=_POD
     ),
+    Example(certificates.CertificateExpires, CENTRAL, partial(expire_certificates, days=20)),
+    Example(certificates.CertificateExpired, CENTRAL, partial(expire_certificates, days=-1)),
+    Example(disks.DiskNearlyFull, CENTRAL, _output("df -m", "Avail Use%\n   12 100%\n", FOLLOWER)),
     Example(placement.OmitsNode, KUBE_OVN, _omit_node, about=CNI),
     Example(controller.StaleLease, KUBE_OVN, _expire_lease),
     Example(

@@ -74,6 +74,11 @@ EXAMPLES = [
     Example(ip_objects.OrphanedIp, IP_NAME, _delete_pod),
     Example(ip_objects.UnrecordedAddress, POD, _delete_ip),
     Example(counters.SubnetFull, "external", _count(v4availableIPs=0, v4usingIPs=3)),
+    Example(
+        counters.JoinSubnetNearlyFull,
+        "join",
+        patched("Subnet", "join", status={"v4availableIPs": 3, "v4usingIPs": 250}),
+    ),
     Example(counters.Miscounted, "external", _count(v4usingIPs=50)),
     Example(counters.LeakedAddresses, "external", _count(v4usingIPrange="203.0.113.2-203.0.113.99")),
     Example(

@@ -71,7 +71,7 @@ def _member(lab: Lab, index: int, database: Database) -> bool:
     return "Status: cluster member" in said.stdout
 
 
-def start_server(lab: Lab, index: int, database: Database) -> None:
+def start_server(lab: Lab, index: int, database: Database, *options: str) -> None:
     """Start one ovsdb-server on the paths and ports that Kube-OVN uses."""
     run, port = f"/var/run/ovn/ovn{database}_db", PORTS[database][0]
     lab.central_place(index).run(
@@ -84,6 +84,7 @@ def start_server(lab: Lab, index: int, database: Database) -> None:
         "-vconsole:off",
         f"--remote=punix:{run}.sock",
         f"--remote=ptcp:{port}:[{NODES[index].ip}]",
+        *options,
         f"/etc/ovn/ovn{database}_db.db",
     )
 

@@ -20,6 +20,7 @@ from pathlib import Path
 MOUNTS = (
     "/var/run/ovn",
     "/var/run/openvswitch",
+    "/var/run/tls",
     "/etc/ovn",
     "/etc/openvswitch",
     "/var/log",

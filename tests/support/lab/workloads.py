@@ -164,13 +164,14 @@ def _routes(node: Node) -> list[str]:
     ]
 
 
-def start_controller(lab: Lab, node: Node) -> None:
+def start_controller(lab: Lab, node: Node, *options: str) -> None:
     lab.node_place(node.name).run(
         "ovn-controller",
         "--detach",
         "--no-chdir",
         "--pidfile=/var/run/ovn/ovn-controller.pid",
         "--log-file=/var/log/ovn/ovn-controller.log",
+        *options,
         "-vconsole:off",
         "unix:/var/run/openvswitch/db.sock",
     )

@@ -17,7 +17,7 @@ from ko_tui.backend.commands.snapshot.redaction.objects import redact_object
 from ko_tui.backend.commands.snapshot.redaction.outputs import line_redactor
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.commands.snapshot.redaction.vocabulary import public_list
-from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
+from ko_tui.backend.model.facts.pod_failures import POD_EVENT_REASONS
 from ko_tui.ovn.row_names import PolicyNames, gateway_group
 
 LIVE_ONLY = ("kube", "restore")  # packages that never read a snapshot

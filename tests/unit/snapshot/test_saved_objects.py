@@ -9,8 +9,8 @@ from ko_tui.backend.access.kinds.nat_gateways import VpcNatGateway
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.commands.snapshot.save import _Saver, _to_save
+from ko_tui.backend.model.facts.pod_failures import POD_EVENT_REASONS
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
-from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.network.subnets.manifests import applied_subnets
 from tests.support.changed_model import changed_model
 

@@ -38,3 +38,5 @@ COMPONENT_WORKLOADS = {
     for workload in ALL_COMPONENTS
 }
 """The workload of each component, as kubectl takes it."""
+ADD_ONS = ("kube-ovn-webhook", "ovn-ic-controller", "ovn-ic-server", "vpc-dns")
+"""How the names of optional Deployments start. Their releases may differ from that of Kube-OVN."""

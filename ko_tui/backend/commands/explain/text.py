@@ -39,11 +39,13 @@ from ko_tui.ovn.output.sections import (
 from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import OvnVersion
+from ko_tui.util.regex import regex
 
 DISAGREEMENT = "explain.disagreement"
 SKIPPED = "explain.skipped"
 CHECK_CLUSTER = N_("To check nodes and objects, run ko-tui status or ko-tui why POD.")
 LONG_LOG = 1_000_000  # characters from which a log is not searched for other outputs
+_REFUSED_FLOW = regex(r"Error OFP\w+ for: .*")
 _FLOW_LINE = "), action=("  # in each flow of lflow-list
 _MAX_QUOTED = 60  # characters of a line that cannot be explained
 
@@ -152,7 +154,9 @@ def _kind_of_switch_output(section: Section) -> OutputKind | None:
         return "ofproto"
     if ", actions:" in text and "packets:" in text:
         return "datapath"
-    if "actions=" in text and any(field in text for field in ("table=", "table_id=", "cookie=", "priority=")):
+    if "actions=" in _REFUSED_FLOW.sub("", text) and any(
+        field in text for field in ("table=", "table_id=", "cookie=", "priority=")
+    ):
         return "openflow"
     return "ofproto" if "ofproto/trace" in section.command else None  # it printed only an error
 

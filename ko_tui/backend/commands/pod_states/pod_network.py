@@ -37,6 +37,7 @@ from ko_tui.backend.model.findings import PodFinding, finding_of, in_brief, pod_
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.daemon_errors import with_pod_log
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.daemons import DatabaseUnreachable
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -390,4 +391,5 @@ def _component_down(cluster: Cluster, component: str, replicas: Sequence[Pod]) -
         facts = plain_facts({"name": component, "why": why, "namespace": cluster.namespace})
         title = tr("{name} is not ready", **facts)
         advice = tr("Check its pods: kubectl get pods -n {namespace} -o wide -l app={name}", **facts)
-        yield Finding(Severity.CRITICAL, "pod.component", title, why, next_step=advice, facts=facts)
+        finding = Finding(Severity.CRITICAL, "pod.component", title, why, next_step=advice, facts=facts)
+        yield with_pod_log(current_model(cluster), finding, component, replicas)

@@ -26,7 +26,7 @@ from msgspec.structs import replace
 
 from ko_tui import __version__
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes
-from ko_tui.backend.access.cluster.components import COMPONENT_NAMES
+from ko_tui.backend.access.cluster.components import ADD_ONS, COMPONENT_NAMES
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips
 from ko_tui.backend.access.cluster.tool_calls import prepare_call
@@ -90,12 +90,12 @@ from ko_tui.backend.model.facts.controller_flags import arguments_to_save
 from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
 from ko_tui.backend.model.facts.drop_counters import EARLIER_DROPS, NodeCounters, read_node
 from ko_tui.backend.model.facts.members import describe_unreached
+from ko_tui.backend.model.facts.pod_failures import POD_EVENT_REASONS
 from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.flows.openflow import DUMP_FLOWS, DUMP_GROUPS, DUMP_SECONDS
 from ko_tui.backend.model.names.kinds import CUSTOM_GROUPS, LAST_APPLIED
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.network.gateways.pods import record_gateways
 from ko_tui.backend.network.subnets.manifests import applied_subnets
 from ko_tui.errors import ClusterError, KoError, UsageError
@@ -427,7 +427,7 @@ class _Saver(Struct):
         return saved
 
     def _message_to_save(self, item: KubeObject, message: str) -> str:
-        if item.namespace != self.cluster.namespace or not item.name.startswith(COMPONENT_NAMES):
+        if item.namespace != self.cluster.namespace or not item.name.startswith(COMPONENT_NAMES + ADD_ONS):
             return ""
         return message
 

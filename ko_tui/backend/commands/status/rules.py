@@ -40,6 +40,7 @@ def _problem_findings(health: Health) -> Iterator[Finding]:
 # Among findings of the same severity, those about the control plane come first, from its base upwards.
 _FIRST = (
     "restore.",
+    "certificate.expired",
     "central.",
     "database.",
     "raft.no_",

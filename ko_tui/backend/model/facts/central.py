@@ -16,6 +16,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import SkippedError
 from ko_tui.i18n import N_
 
+DISK_SPACE = ("df", "-m", "--output=avail,pcent", "/etc/ovn")
+
 
 def query_daemons(model: Model, *needed: str) -> Sequence[PodRuns]:
     """Return what the daemons of the budget report, if the ``needed`` ones are among them. Raises KoError."""
@@ -24,7 +26,7 @@ def query_daemons(model: Model, *needed: str) -> Sequence[PodRuns]:
         raise SkippedError
     commands: list[tuple[str, ...]] = []
     for daemon in daemons:
-        commands += [NORTHD_STATUS] if daemon == "northd" else member_commands(daemon)
+        commands += [NORTHD_STATUS, DISK_SPACE] if daemon == "northd" else member_commands(daemon)
     cluster = model.cluster
     query = partial(query_pods, cluster, cluster.current_pods(CENTRAL), commands)
     max_age = model.central_max_age("daemons", THIS_QUESTION)

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CONTAINERS, CONTROLLER, tool_container
+from ko_tui.backend.access.cluster.tool_errors import lacks_file, require_success
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages
@@ -16,6 +17,16 @@ from ko_tui.util.regex import regex
 
 TAIL = 400  # lines of each log in one read
 MAX_PODS = 3
+TIMEOUT = 8.0  # seconds
+LOG_FILES = {
+    "ovs-vswitchd": "/var/log/openvswitch/ovs-vswitchd.log",
+    "ovsdb-server": "/var/log/openvswitch/ovsdb-server.log",
+    "ovsdb-server-nb": "/var/log/ovn/ovsdb-server-nb.log",
+    "ovsdb-server-sb": "/var/log/ovn/ovsdb-server-sb.log",
+    "ovn-northd": "/var/log/ovn/ovn-northd.log",
+}
+"""The daemons whose lines are not in the log of a container (Kube-OVN 1.16, dist/images/start-*.sh)."""
+_RUNTIME_TIME = regex(r"\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+)(?: |$)")
 _OBJECT_NAME = regex(r"[a-z0-9][a-z0-9.-]*[a-z0-9]")
 # The start of a line of ovn-controller, whose time is UTC, or of kube-ovn-cni, whose time is local.
 _LINE_PREFIX = regex(r"^(?:(?P<time>\S+Z)\|\d+\||(?P<level>[IWEF])\d{4} [\d:.]+ +\d+ )")
@@ -67,15 +78,26 @@ def _named_pods(pods: Sequence[Pod], names: Sequence[str], node: str) -> list[Po
 
 def read_daemon_logs(cluster: Cluster, subject: str) -> dict[str, list[LogLine]]:
     """Return the last TAIL lines of each container of :func:`daemon_pods`. Raises a ClusterError."""
-    logs = {}
-    for daemon, pod in daemon_pods(cluster, subject).items():
-        text = cluster.source.logs(pod, tail=TAIL, timestamps=True).decode("utf-8", "replace")
-        logs[daemon] = [_parse_line(daemon, line) for line in text.splitlines()]
-    return logs
+    return {daemon: read_log(cluster, pod, daemon) for daemon, pod in daemon_pods(cluster, subject).items()}
+
+
+def read_log(
+    cluster: Cluster, container: PodRef, daemon: str = "", *, previous: bool = False, tail: int = TAIL
+) -> list[LogLine]:
+    """Return the last lines of a container's log, or of that of its previous run. Raises a ClusterError."""
+    log = cluster.source.logs(container, tail=tail, timestamps=True, previous=previous)
+    return [_parse_line(daemon, line) for line in log.decode("utf-8", "replace").splitlines()]
+
+
+def read_log_file(cluster: Cluster, container: PodRef, daemon: str) -> list[LogLine]:
+    """Return the last lines of one of LOG_FILES; none while it is rotated. Raises KoError."""
+    run = cluster.run(container, ("tail", "-n", str(TAIL), LOG_FILES[daemon]), timeout=TIMEOUT)
+    log = "" if lacks_file(run) else require_success(run).stdout
+    return [_parse_line(daemon, line) for line in log.splitlines()]
 
 
 def _parse_line(daemon: str, line: str) -> LogLine:
-    runtime_time, _, text = line.partition(" ")
+    runtime_time, _, text = line.partition(" ") if _RUNTIME_TIME.match(line) else ("", "", line)
     prefix = _LINE_PREFIX.match(text)
     return LogLine(prefix["time"] if prefix and prefix["time"] else runtime_time, daemon, text)
 

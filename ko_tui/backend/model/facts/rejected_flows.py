@@ -16,7 +16,6 @@ from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, Pod
 from ko_tui.errors import KoError
 
 MAX_AGE = 60.0  # seconds
-LOG_LINES = 400  # as in the other reads of this log, of which a snapshot has one copy
 _UNKNOWN_FIELD = "expecting field name"  # other errors in a match are those of a user's ACL
 
 
@@ -56,20 +55,16 @@ def _release(image: str) -> str:
 
 def _last_error(cluster: Cluster, container: PodRef) -> str | KoError:
     """Return the last error about a flow, or "". A failed read is returned, so that it is not repeated at once."""
+    from ko_tui.backend.model.facts.daemon_logs import read_log  # few traces need the known messages
+    from ko_tui.ovn.explain.logs.messages import MAX_QUOTED
+
     try:
-        log = cluster.source.logs(container, tail=LOG_LINES, timestamps=True).decode("utf-8", "replace")
+        log = read_log(cluster, container)
     except (ForbiddenError, NotInSnapshotError):
         return ""  # the different releases have their own finding
     except KoError as error:
         return error
-    for line in reversed(log.splitlines()):
-        if "|lflow|" not in line:
-            continue
-        from ko_tui.ovn.explain.logs.messages import MAX_QUOTED, parse_line  # few logs have such a line
-
-        message = parse_line(line.partition(" ")[2])
-        if message is None:
-            continue
+    for message in filter(None, (line.message() for line in reversed(log) if "|lflow|" in line.text)):
         if message.key == "bad_actions" or (message.key == "bad_match" and _UNKNOWN_FIELD in message.text):
             return message.text.rpartition('": ')[2].rstrip(".")[:MAX_QUOTED]
     return ""

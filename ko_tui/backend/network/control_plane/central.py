@@ -19,7 +19,7 @@ from ko_tui.backend.access.source import (
     is_inconclusive,
 )
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.facts.central import query_daemons
+from ko_tui.backend.model.facts.central import DISK_SPACE, query_daemons
 from ko_tui.backend.model.facts.members import RaftMember, members_in
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.model import Model
@@ -89,8 +89,8 @@ def have_leaders(model: Model) -> bool:
 def require_responses(model: Model) -> None:
     """Raise UnreadError if a command has not reached one of the pods."""
     for queried in query_daemons(model):
-        for run in queried.runs.values():
-            if isinstance(run, KoError) and is_inconclusive(run):
+        for argv, run in queried.runs.items():
+            if argv != DISK_SPACE and isinstance(run, KoError) and is_inconclusive(run):
                 raise UnreadError.of(run, CENTRAL, Pod(queried.pod).node)
 
 

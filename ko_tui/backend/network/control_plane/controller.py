@@ -26,13 +26,14 @@ from ko_tui.backend.model.facts.pod_events import last_network_event, needs_addr
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import DaemonProblem, Problem
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import Components, RaftCluster
 from ko_tui.backend.network.control_plane.workloads import component_named
+from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.i18n import N_, format_duration, tr
 
 SUSPECT_AGE = 30.0  # seconds; an older lease may still be renewed, by a pod whose clock is behind
@@ -60,7 +61,7 @@ class WaitingPod(Struct, frozen=True):
     cause: str = ""
 
 
-class StaleLease(Problem, frozen=True):
+class StaleLease(DaemonProblem, frozen=True):
     key = "controller.blind"
     severity = Severity.CRITICAL
     title = N_("{name} has not renewed its lease for {age:.0f} s")
@@ -93,7 +94,7 @@ class ClockSkew(Problem, frozen=True):
     behind: str
 
 
-class PodWaits(Problem, frozen=True):
+class PodWaits(DaemonProblem, frozen=True):
     """The ``pod`` has no address; it is ``NAMESPACE/NAME``. The one that has waited longest comes first."""
 
     key = "controller.pods_wait"
@@ -210,7 +211,11 @@ def check_lease(model: Model, subject: Components) -> Sequence[Problem]:
             problems.append(ClockSkew(subject, lease.name, holder, format_duration(lease.behind)))
         elif lease.age and lease.age > max(STALE_LEASE_SECONDS, 4 * lease.duration) and _may_run(model):
             variant = StaleLeaseAlone if _are_databases_healthy(model) else StaleLease
-            problems.append(variant(subject, lease.name, holder, lease.age))
+            problems.append(
+                with_log(
+                    model, variant(subject, lease.name, holder, lease.age), CONTROLLER, "connection", "work"
+                )
+            )
     return problems
 
 
@@ -239,4 +244,9 @@ def check_waiting_pods(model: Model, subject: Components) -> Sequence[Problem]:
     leases = read_or((), controller_leases, model) if late else ()
     is_renewed = any(lease.age is not None and lease.age <= STALE_LEASE_SECONDS for lease in leases)
     is_healthy = is_renewed and _are_databases_healthy(model)
-    return [PodWaits(subject, pod.pod, pod.node, pod.seconds, pod.cause, is_healthy) for pod in late]
+    problems = [PodWaits(subject, pod.pod, pod.node, pod.seconds, pod.cause, is_healthy) for pod in late]
+    if problems and not problems[0].cause:
+        first = with_log(model, problems[0], CONTROLLER, "connection")
+        if first.logged and first.logged.cause:  # its other errors are about single objects
+            problems[0] = first
+    return problems

@@ -14,7 +14,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import DaemonProblem, Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import (
     central_namespace,
@@ -26,12 +26,14 @@ from ko_tui.backend.network.control_plane.central import (
 from ko_tui.backend.network.control_plane.raft_state import are_all_down, clustered, leads
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.network.control_plane.workloads import is_central_stopped
+from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.services.backends import Backend, backends_in, slices_of
 from ko_tui.i18n import N_, join, plural
 from ko_tui.ovn.addresses import in_family
 
 _DATABASE_SERVICES: dict[str, DatabaseName] = {"ovn-nb": "nb", "ovn-sb": "sb"}
 _LABEL_DELAY = 10.0  # a leader steps down before it compacts its log, and the labels are written every 5 s
+_CHECKER = "kube-ovn-leader-checker"
 _LABEL_SUFFIX = "-leader"  # the Service ovn-nb selects the label ovn-nb-leader
 
 
@@ -81,7 +83,7 @@ class LabelOnDeadPod(Problem, frozen=True):
         return {"labels": labels, "removed": join(" ", [f"{label}-" for label in labels]), "impact": impact}
 
 
-class LabelOnFollower(Problem, frozen=True):
+class LabelOnFollower(DaemonProblem, frozen=True):
     key = "label.stale"
     delay = _LABEL_DELAY
     title = N_("The label {label} is not on the leader")
@@ -100,7 +102,7 @@ class LabelOnFollower(Problem, frozen=True):
         return super().facts() | {"label": self.service + _LABEL_SUFFIX}
 
 
-class SeveralEndpoints(Problem, frozen=True):
+class SeveralEndpoints(DaemonProblem, frozen=True):
     key = "endpoint.count"
     delay = _LABEL_DELAY
     title = N_("Service {services} has {addresses} endpoints")
@@ -183,7 +185,9 @@ def check_labels(model: Model, central: Central) -> Iterator[Problem]:
             yield LabelOnDeadPod(central, central_namespace(model), pod, service, bool(ready))
         leaders = tuple(member.pod for member in _members_behind(model, service) if member.status.is_leader)
         if leaders and ready and set(ready).isdisjoint(leaders):
-            yield LabelOnFollower(central, service, ready, leaders)
+            yield with_log(
+                model, LabelOnFollower(central, service, ready, leaders), _CHECKER, "connection", "work"
+            )
 
 
 def _members_behind(model: Model, service: str) -> Sequence[RaftMember]:
@@ -204,7 +208,13 @@ def check_services(model: Model, central: Central) -> Iterator[Problem]:
         if endpoint.addresses:
             yield SeveralEndpoints(central, central_namespace(model), endpoint.service, endpoint.addresses)
         elif not labeled or any(labeled.values()):
-            yield NoEndpoint(central, central_namespace(model), endpoint.service, ())
+            yield with_log(
+                model,
+                NoEndpoint(central, central_namespace(model), endpoint.service, ()),
+                _CHECKER,
+                "connection",
+                "work",
+            )
 
 
 def _lacks_leader(model: Model, service: str) -> bool:

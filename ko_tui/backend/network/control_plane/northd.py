@@ -7,14 +7,15 @@ from typing import Self
 
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import DaemonProblem, Problem
 from ko_tui.backend.network.control_plane.central import central_namespace, have_leaders, northd_states
 from ko_tui.backend.network.control_plane.subject import Northd
 from ko_tui.backend.network.control_plane.translation import Untranslated
+from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.i18n import N_, tr
 
 
-class NoneActive(Problem, frozen=True):
+class NoneActive(DaemonProblem, frozen=True):
     key = "northd.none"
     severity = Severity.CRITICAL
     title = N_("No ovn-northd is active")
@@ -50,7 +51,7 @@ class SeveralActive(Problem, frozen=True):
     active: int
 
 
-class StandbySilent(Problem, frozen=True):
+class StandbySilent(DaemonProblem, frozen=True):
     key = "northd.silent"
     title = N_("{count} of {all} ovn-northd does not respond")
     many = N_("{count} of {all} ovn-northd do not respond")
@@ -82,7 +83,7 @@ def check_active(model: Model, subject: Northd) -> Iterator[Problem]:
     elif active > 1:
         yield SeveralActive(subject, states, active)
     elif daemons and not active and not any(northd.unreached for northd in daemons) and have_leaders(model):
-        yield NoneActive(subject, states)
+        yield with_log(model, NoneActive(subject, states), subject.name, "process", "connection")
 
 
 @Northd.check
@@ -98,4 +99,10 @@ def check_standbys(model: Model, subject: Northd) -> Iterator[Problem]:
                 node=northd.node,
                 problem=northd.problem or "silent",
             )
-            yield StandbySilent(subject, central_namespace(model), northd.pod, seen, len(daemons))
+            yield with_log(
+                model,
+                StandbySilent(subject, central_namespace(model), northd.pod, seen, len(daemons)),
+                subject.name,
+                "process",
+                pod=northd.pod,
+            )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.access.cluster.components import OVS, OVS_DPDK
+from ko_tui.backend.access.cluster.components import ADD_ONS, OVS, OVS_DPDK
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
@@ -25,7 +25,13 @@ _EFFECTS = {
     CNI: N_("New pods there get no network."),
     OVS: Silent.effect,
     OVS_DPDK: Silent.effect,
-    GATEWAY: N_("This pod forwards no traffic for its gateway."),
+    GATEWAY: N_("This pod may forward no traffic for its gateway."),
+    "kube-ovn-webhook": N_(
+        "Without a ready pod, the objects that it validates are rejected or not validated."
+    ),
+    "ovn-ic-controller": N_("Routes and gateways of other clusters are not updated."),
+    "ovn-ic-server": N_("Without a quorum of its databases, the clusters exchange no changes."),
+    "vpc-dns": N_("This pod answers no DNS queries for its VPC."),
     "kube-ovn-speaker": N_("Those nodes announce no routes by BGP."),
     "kube-ovn-monitor": N_("Its metrics are missing."),
     "kube-ovn-pinger": N_("Its metrics are missing."),
@@ -48,7 +54,7 @@ class ComponentProblem(Problem, frozen=True):
     def severity(self) -> Severity:
         if self.name in _OPTIONAL:
             return Severity.INFO
-        return Severity.WARNING if self.available or self.name == GATEWAY else Severity.CRITICAL
+        return Severity.WARNING if self.available or self.name in (GATEWAY, *ADD_ONS) else Severity.CRITICAL
 
     def facts(self) -> dict[str, object]:
         has_spare = (

@@ -23,6 +23,7 @@ from ko_tui.backend.network.control_plane.raft_state import (
     silent_members,
 )
 from ko_tui.backend.network.control_plane.subject import MemberProblem, RaftCluster, RaftProblem
+from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import RaftServer, quorum
 
@@ -147,7 +148,7 @@ def check_listed_servers(model: Model, raft: RaftCluster) -> Iterator[Problem]:
     size = len(leader.status.servers)
     variant = SilentMember if len(lost) == len(silent) == 1 else SilentServer
     for server in lost:
-        yield variant(
+        problem = variant(
             raft,
             pod=silent[0].pod if silent else "",
             node=silent[0].node if silent else "",
@@ -157,6 +158,8 @@ def check_listed_servers(model: Model, raft: RaftCluster) -> Iterator[Problem]:
             is_last_spare=responding <= quorum(size),
             step=_advice_for_server(model, raft, server, silent),
         )
+        is_reached = variant is SilentMember and not silent[0].unreached
+        yield with_log(model, problem, raft.daemon, "process", pod=problem.pod) if is_reached else problem
 
 
 def _advice_for_server(
@@ -200,9 +203,13 @@ def check_states(model: Model, raft: RaftCluster) -> Iterator[Problem]:
     for member in joined(members):
         status = member.status
         if status.status not in ("", MEMBER, DISCONNECTED):
-            yield BadStatus(raft, member.pod, status.status)
+            yield with_log(
+                model, BadStatus(raft, member.pod, status.status), raft.daemon, "process", pod=member.pod
+            )
         elif status.status == DISCONNECTED and any(map(leads, members)):
-            yield CutOff(raft, member.pod, member.node)
+            yield with_log(
+                model, CutOff(raft, member.pod, member.node), raft.daemon, "connection", pod=member.pod
+            )
         if leader and (lag := leader.status.log_next - status.log_next) > MAX_LOG_LAG:
             yield LogLag(raft, member.pod, lag, status.log_next, leader.status.log_next)
 

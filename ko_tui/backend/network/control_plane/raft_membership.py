@@ -14,6 +14,7 @@ from ko_tui.backend.network.control_plane.central import known_members, raft_mem
 from ko_tui.backend.network.control_plane.raft_state import joined, leads, reported_leader
 from ko_tui.backend.network.control_plane.subject import Central, MemberProblem, RaftCluster, RaftProblem
 from ko_tui.backend.network.control_plane.workloads import all_components
+from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.output.cluster_status import RaftStatus
@@ -140,7 +141,7 @@ def check_joining(model: Model, raft: RaftCluster) -> Iterator[Problem]:
         if leader and reason == "other_cluster":
             yield JoiningOtherCluster(*fields, status.cluster_id[:8], leader.cluster_id[:8])
         else:
-            yield Joining(*fields)
+            yield with_log(model, Joining(*fields), raft.daemon, "connection", pod=member.pod)
 
 
 def _leader(members: Sequence[RaftMember]) -> RaftStatus | None:

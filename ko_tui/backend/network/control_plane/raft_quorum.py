@@ -24,6 +24,7 @@ from ko_tui.backend.network.control_plane.raft_state import (
 )
 from ko_tui.backend.network.control_plane.subject import RaftCluster, RaftProblem
 from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG
+from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.daemons import ControllerStopped, Disconnected
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import quorum
@@ -170,7 +171,18 @@ def check_servers(model: Model, raft: RaftCluster) -> Iterator[Problem]:
         pod.name == first and pod.restarts and why_not_running(pod.raw) for pod in central_pods(model)
     )
     variant = ServersEnded if may_be_restored(members) else NoServer
-    yield variant(raft, seen, central_namespace(model), first, PREVIOUS_LOG if crashes else "")
+    problem = variant(raft, seen, central_namespace(model), first, PREVIOUS_LOG if crashes else "")
+    yield _with_member_log(model, problem, members)
+
+
+def _with_member_log(model: Model, problem: Outage, members: Sequence[RaftMember]) -> Outage:
+    """Add why a server has stopped, or else why the others do not connect."""
+    daemon = problem.subject.daemon
+    if silent := [member for member in silent_members(members) if not member.unreached]:
+        return with_log(model, problem, daemon, "process", pod=silent[0].pod)
+    if reached := [member for member in members if not member.unreached]:
+        return with_log(model, problem, daemon, "process", "connection", pod=reached[0].pod)
+    return problem
 
 
 def _grouped(pairs: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
@@ -194,7 +206,8 @@ def check_quorum(model: Model, raft: RaftCluster) -> Iterator[Problem]:
         variant = QuorumEnded if may_be_restored(members) else NoQuorum
     timer = max(member.status.election_timer_ms for member in members) / 1000
     advice = _advice_for_quorum(model, silent_members(members), quorum(size) - answering)
-    yield variant(raft, answering, size, quorum(size), tuple(map(_pod_and_role, members)), timer, advice)
+    problem = variant(raft, answering, size, quorum(size), tuple(map(_pod_and_role, members)), timer, advice)
+    yield _with_member_log(model, problem, members)
 
 
 def _pod_and_role(member: RaftMember) -> tuple[str, str]:

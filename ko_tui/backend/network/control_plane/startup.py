@@ -7,10 +7,12 @@ from typing import Self
 
 from ko_tui.backend.access.cluster.components import OVS
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
+from ko_tui.backend.model.facts.logged_errors import MAX_QUOTED, describe_pod
+from ko_tui.backend.model.facts.pod_failures import FailedPod, PodFailure
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, FailedPod, PodFailure, all_failed_pods
+from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, all_failed_pods
 from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod, SeveralEndpoints
 from ko_tui.backend.network.control_plane.northd import NoneActive, StandbySilent
 from ko_tui.backend.network.control_plane.outage import ComponentProblem, follows_from_daemon, has_outage
@@ -18,10 +20,9 @@ from ko_tui.backend.network.control_plane.raft_members import SilentMember
 from ko_tui.backend.network.control_plane.raft_quorum import NoQuorum, NoServer
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG, component_named
-from ko_tui.i18n import N_, join, tr
-
-MAX_QUOTED = 300  # characters of a log line or an event
-
+from ko_tui.backend.network.gateways.bgp import SpeakerStopped
+from ko_tui.backend.network.nodes.daemons import NEED_FLOWS
+from ko_tui.i18n import N_, tr
 
 _TITLES = {
     "unscheduled": N_("No node can run a pod of {name}"),
@@ -68,6 +69,10 @@ class PodFails(ComponentProblem, frozen=True):
         return self.pod
 
     @property
+    def nodes(self) -> Sequence[str]:
+        return (self.node,) if self.message in NEED_FLOWS else ()
+
+    @property
     def awaits_address(self) -> str:
         return self.node if self.message == "no_node_address" else f"{self.namespace}/{self.pod}"
 
@@ -85,6 +90,8 @@ class PodFails(ComponentProblem, frozen=True):
         return {"headline": tr(title, name=self.name, namespace=self.namespace, pod=self.pod, where=where)}
 
     def explains(self, other: Problem) -> bool:
+        if isinstance(other, SpeakerStopped):
+            return other.subject.name == self.pod
         if not (self.is_down or self.has_cause):
             return super().explains(other)
         if isinstance(other, PodFails):
@@ -107,6 +114,7 @@ def check_pods(model: Model, subject: Components) -> Iterator[Problem]:
     """Check that the pods of the components and of gateways start, and keep running."""
     for pod in all_failed_pods(model):
         component = component_named(model, pod.component)
+        logged = describe_pod(pod)
         yield PodFails(
             subject,
             name=pod.component,
@@ -123,19 +131,13 @@ def check_pods(model: Model, subject: Components) -> Iterator[Problem]:
             needs=pod.needs,
             is_down=pod.is_down,
             has_cause=pod.has_cause,
-            seen=join(" ", _evidence(pod)),
-            step=_advice(pod),
+            seen=logged.evidence,
+            step=logged.advice or _advice(pod),
         )
 
 
 def _advice(pod: FailedPod) -> str:
-    if pod.is_out_of_memory:
-        return tr(
-            "Raise the memory limit of container {container}, and check the free memory of {node}.",
-            container=pod.container,
-            node=pod.node,
-        )
-    if pod.ending and pod.ending.message:
+    if pod.ending and pod.ending.message and pod.ending.message.next_step:
         return pod.ending.message.next_step
     if pod.failure == "image":
         return tr(
@@ -160,30 +162,3 @@ def _advice(pod: FailedPod) -> str:
         container=pod.container,
         before=PREVIOUS_LOG if pod.is_previous else "",
     )
-
-
-def _evidence(pod: FailedPod) -> Iterator[str]:
-    """Yield the cause if it is known, the state of the container, and what the kubelet and the log show."""
-    ending = pod.ending
-    if pod.is_out_of_memory:
-        yield tr("It ran out of memory.")
-    elif ending and ending.message:
-        yield ending.message.cause
-        if ending.unreached:
-            yield tr("No response from {addresses}.", addresses=", ".join(ending.unreached))
-    name = f"{pod.name}[{pod.container}]" if pod.container else pod.name
-    yield tr("{pod}: {state}.", pod=name, state=pod.state)
-    if pod.event:
-        yield tr("Kubernetes: {text}", text=_quoted(pod.event))
-    if pod.unread:
-        yield tr("Its log could not be read: {why}", why=pod.unread)
-    elif ending and pod.failure != "not_created" and not (ending.message and ending.line in pod.event):
-        line = _quoted(ending.line)
-        yield tr("Log: {line}", line=line) if ending.message else tr("Last log line: {line}", line=line)
-
-
-def _quoted(text: str) -> str:
-    """Return a text on one line. Of a long one, the start and the end are kept: an error ends with its cause."""
-    text = " ".join(text.split())
-    half = MAX_QUOTED // 2
-    return text if len(text) <= MAX_QUOTED else f"{text[:half]} ... {text[-half:]}"

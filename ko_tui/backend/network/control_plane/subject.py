@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Self
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Check, Problem, Subject
+from ko_tui.backend.model.problem import Check, DaemonProblem, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.control_plane.central import raft_members, require_responses
 
@@ -83,11 +83,15 @@ class RaftCluster(CentralPart, frozen=True):
     def database(self) -> DatabaseName:
         return "nb" if self.name == SCHEMA["nb"] else "sb"
 
+    @property
+    def daemon(self) -> str:
+        return f"ovsdb-server-{self.database}"
+
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         return [SlowRead(partial(raft_members, model, self.database))]
 
 
-class RaftProblem(Problem, frozen=True):
+class RaftProblem(DaemonProblem, frozen=True):
     """A problem of one database. Each is a finding of its own, unless a subclass has a wider group."""
 
     subject: RaftCluster

@@ -13,7 +13,9 @@ from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane import (  # noqa: F401 (registers the checks)
+    certificates,
     components,
+    disks,
     invalid_rows,
     kube_proxy,
     northd,
@@ -46,6 +48,7 @@ PLANE_SOURCES = (
     "southbound members",
     "northd",
     "leases",
+    "certificates",
     "leader endpoints",
     "waiting pods",
     "restore",

@@ -19,7 +19,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import DaemonProblem, Problem
 from ko_tui.backend.model.rows import compared_northbound
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.shared_facts import survey_fact
@@ -31,6 +31,7 @@ from ko_tui.backend.network.control_plane.southbound import (
     read_southbound,
 )
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
+from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.i18n import N_, tr
 
 NORTHD_DELAY = 30.0  # seconds; a full run of ovn-northd takes about 10 in a large cluster
@@ -54,7 +55,7 @@ class Translation(NamedTuple):
     unchecked: str = ""
 
 
-class Untranslated(Problem, frozen=True):
+class Untranslated(DaemonProblem, frozen=True):
     key = "northd.untranslated"
     severity = Severity.CRITICAL
     title = N_("ovn-northd has not translated {name}")
@@ -79,7 +80,8 @@ class Untranslated(Problem, frozen=True):
 def check_translated(model: Model, rows: NorthboundRows) -> Iterator[Problem]:
     """Check that no southbound rows have differed from their northbound row for NORTHD_DELAY."""
     for name, mismatch in translation_state(model).overdue.items():
-        yield Untranslated(rows, name, mismatch.table, _describe(mismatch))
+        problem = Untranslated(rows, name, mismatch.table, _describe(mismatch))
+        yield with_log(model, problem, "ovn-northd", "work", "connection")
 
 
 @fact(N_("southbound rows"))

@@ -12,9 +12,10 @@ from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.components import ALL_COMPONENTS, SPEAKER, ComponentWorkload
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, node_ips, why_not_running
-from ko_tui.backend.access.kinds.containers import image_tag
+from ko_tui.backend.access.kinds.containers import EnvironmentVariable, image_tag
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import WORKLOAD_KINDS
+from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import (
     PODS,
@@ -29,6 +30,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.i18n import join, tr
 
 PREVIOUS_LOG = join(" ", ["", "--previous"])  # as finished text, so that it is not quoted in a command
+_TLS_ON = EnvironmentVariable("ENABLE_SSL", "true")
 _ALWAYS_NEEDED = ("ovn-central", "kube-ovn-controller", "kube-ovn-cni")
 
 
@@ -44,8 +46,9 @@ class ComponentHealth(Struct, frozen=True):
     images: tuple[str, ...] = ()
     down: tuple[str, str] | None = None  # a pod whose container is not running, and why
     node_ips: tuple[str, ...] = ()  # of ovn-central: the addresses that should have a member
+    has_tls: bool = False
 
-    not_in_json: ClassVar = ("node_ips",)
+    not_in_json: ClassVar = ("node_ips", "has_tls")
 
     @property
     def lacks_pods(self) -> bool:
@@ -112,6 +115,7 @@ def _read_component(cluster: Cluster, workload: ComponentWorkload) -> ComponentH
         images=tuple(sorted({image for pod in pods for image in pod.images})),
         down=_first_down(pods),
         node_ips=tuple(node_ips(item)) if workload.name == CENTRAL else (),
+        has_tls=any(_TLS_ON in container.env for container in Workload(item).pod_spec.containers),
     )
 
 

@@ -22,8 +22,10 @@ from ko_tui.backend.model.facts.nodes import (
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import DaemonProblem, Problem
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.daemon_errors import with_log
+from ko_tui.backend.network.nodes.conditions import NetworkUnavailable
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import NoTunnel
 from ko_tui.i18n import N_
@@ -31,6 +33,7 @@ from ko_tui.ovn.verdict import Verdict
 
 MAX_NB_CFG_LAG = 2
 STUCK_SECONDS = 60.0  # the time that a node may take to apply a configuration that others have
+NEED_FLOWS = ("gateway_silent", "interface_not_ready")  # what kube-ovn-cni logs on a node without them
 _READ_LOG = N_(
     "kubectl logs -n {namespace} {pod} may show why. Also check its CPU and memory limits, and "
     "/var/log/openvswitch on {node}."
@@ -49,7 +52,7 @@ class NotSaved(Problem, frozen=True):
         return True
 
 
-class Silent(Problem, frozen=True):
+class Silent(DaemonProblem, frozen=True):
     key = "chassis.silent"
     verdict = Verdict.UNKNOWN
     title = N_("Node {node} does not respond")
@@ -94,7 +97,7 @@ class DatabaseUnreachable(SwitchSilent, frozen=True):
     many = N_("The Open vSwitch database on {count} nodes accepts no connection")
 
 
-class NoFlows(Problem, frozen=True):
+class NoFlows(DaemonProblem, frozen=True):
     key = "chassis.no_flows"
     severity = Severity.CRITICAL
     verdict = Verdict.DROPPED
@@ -104,8 +107,13 @@ class NoFlows(Problem, frozen=True):
     effect = N_("All pod traffic there is dropped.")
     advice = N_("Read the log of ovn-controller on {node}: /var/log/ovn/ovn-controller.log")
 
+    def explains(self, other: Problem) -> bool:
+        if isinstance(other, NetworkUnavailable):
+            return other.message.startswith("JoinSubnetGatewayUnreachable")
+        return other.facts().get("message") in NEED_FLOWS
 
-class Disconnected(Problem, frozen=True):
+
+class Disconnected(DaemonProblem, frozen=True):
     key = "chassis.disconnected"
     verdict = Verdict.UNKNOWN
     title = N_("ovn-controller on {node} is not connected")
@@ -118,6 +126,8 @@ class Disconnected(Problem, frozen=True):
     pod: str
 
     def explains(self, other: Problem) -> bool:
+        if self.logged and self.logged.message and other.key == "log.repeated":
+            return other.facts()["message"] in (self.logged.message, *NEED_FLOWS)
         return isinstance(other, (Behind, NoFlows)) or other.key == NoTunnel.key
 
 
@@ -147,7 +157,7 @@ class Paused(Problem, frozen=True):
         return isinstance(other, (Behind, NoFlows, Stuck)) or other.key == NoTunnel.key
 
 
-class Stuck(Problem, frozen=True):
+class Stuck(DaemonProblem, frozen=True):
     key = "chassis.stuck"
     verdict = Verdict.UNKNOWN
     title = N_("ovn-controller on {node} is stuck")
@@ -200,16 +210,18 @@ def check_switch(model: Model, node: NodeSubject) -> Iterator[Problem]:
     try:
         flows = flow_count(model, node.name)
         if isinstance(flows, NoResponse):
-            yield _silent_switch(model, node, flows)
+            problem = _silent_switch(model, node, flows)
+            daemon = "ovsdb-server" if isinstance(problem, DatabaseUnreachable) else "ovs-vswitchd"
+            yield with_log(model, problem, daemon, "process")
         elif flows == 0:
-            yield NoFlows(node)
+            yield with_log(model, NoFlows(node), "ovn-controller", "connection", "work", "process")
         else:
             bridge(model, node.name)
     except UnreadError as error:
         if error.is_not_saved:
             yield NotSaved(node)
         elif isinstance(error.cause, OvsNotReadyError):
-            yield OvsPodNotReady(node, error.reason)
+            yield with_log(model, OvsPodNotReady(node, error.reason), "ovn-controller", "process")
         elif error.node and error.is_error and error.cause and not is_inconclusive(error.cause):
             yield Silent(node, error.reason)
         else:
@@ -226,7 +238,7 @@ def _database_error(model: Model, node: str) -> str:
     return ""
 
 
-def _silent_switch(model: Model, node: NodeSubject, silence: NoResponse) -> Problem:
+def _silent_switch(model: Model, node: NodeSubject, silence: NoResponse) -> Silent:
     pod = ovs_pod_name(model, node.name)
     if not silence.is_stopped:
         why = _database_error(model, node.name)
@@ -244,11 +256,11 @@ def check_controller(model: Model, node: NodeSubject) -> Iterator[Problem]:
         return
     pod = ovs_pod_name(model, node.name)
     if not isinstance(status, NoResponse):
-        yield Disconnected(node, status, pod)
+        yield with_log(model, Disconnected(node, status, pod), "ovn-controller", "connection")
     elif status.is_stopped:
-        yield ControllerStopped(node, status.why, pod)
+        yield with_log(model, ControllerStopped(node, status.why, pod), "ovn-controller", "process")
     else:
-        yield ControllerSilent(node, status.why, pod)
+        yield with_log(model, ControllerSilent(node, status.why, pod), "ovn-controller", "process")
 
 
 @NodeSubject.check
@@ -270,7 +282,12 @@ def check_lag(model: Model, node: NodeSubject) -> Iterator[Problem]:
         and model.may_query(node.name)
         and controller_status(model, node.name) == CONNECTED
     ):
-        yield Stuck(node, chassis.lag, round(seconds / 60), ovs_pod_name(model, node.name))
+        yield with_log(
+            model,
+            Stuck(node, chassis.lag, round(seconds / 60), ovs_pod_name(model, node.name)),
+            "ovn-controller",
+            "work",
+        )
     elif chassis.lag > MAX_NB_CFG_LAG:
         yield Behind(node, chassis.lag)
 

@@ -9,7 +9,6 @@ from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ready_pod
-from ko_tui.backend.access.cluster.tool_errors import lacks_file, require_success
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import (
     ForbiddenError,
@@ -18,8 +17,8 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now, seconds_since
 from ko_tui.backend.model.facts.cni_log import cni_messages
-from ko_tui.backend.model.facts.daemon_logs import TAIL, LogLine, read_daemon_logs
-from ko_tui.backend.model.facts.nodes import TIMEOUT, all_node_names, controller_status
+from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log_file
+from ko_tui.backend.model.facts.nodes import all_node_names, controller_status
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
@@ -28,6 +27,7 @@ from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.logs.context import without_recovered
 from ko_tui.ovn.explain.logs.messages import MAX_QUOTED, LogMessage, group_messages
 from ko_tui.util.escaping import utc_time
 
@@ -35,7 +35,6 @@ RECENT_SECONDS = 600.0  # a message that was last logged before that is only a n
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
 MIN_REPEATS = 3
 MIN_SPAN_SECONDS = 1.5  # lines that are closer are one event, and only a note
-_VSWITCHD_LOG = "/var/log/openvswitch/ovs-vswitchd.log"  # it is not in the log of any container
 
 
 class NodeLogs(Subject, frozen=True):
@@ -59,7 +58,7 @@ class KeepsLogging(Problem, frozen=True):
     title = N_("Node {node} keeps logging a critical message")
     many = N_("{count} nodes keep logging a critical message, including {node}")
     evidence = "{seen}"
-    effect = "{means}"
+    effect = N_("Usual meaning: {means}")
     advice = "{step}"
     message: str  # its key in the catalogue
     seen: str
@@ -76,7 +75,7 @@ class LoggedEarlier(KeepsLogging, frozen=True):
     severity = Severity.INFO
     title = N_("Node {node} repeated a critical message in the last hour")
     many = N_("{count} nodes repeated a critical message in the last hour, including {node}")
-    effect = N_("It is no longer logged. {means}")
+    effect = N_("It is no longer logged. Usual meaning: {means}")
 
 
 @log_fact
@@ -87,9 +86,7 @@ def node_messages(cluster: Cluster, node: str) -> list[LogMessage]:
     lines: list[LogLine] = []
     # This comes first because its time limit ends the wait for a node that does not respond.
     with suppress(NotInSnapshotError, PolicyRefusal):
-        run = cluster.run(cluster.ovs(node), ("tail", "-n", str(TAIL), _VSWITCHD_LOG), timeout=TIMEOUT)
-        log = "" if lacks_file(run) else require_success(run).stdout  # it is missing while it is rotated
-        lines += [LogLine(text, "ovs-vswitchd", text) for text in log.splitlines()]
+        lines += read_log_file(cluster, cluster.ovs(node), "ovs-vswitchd")
     with suppress(
         ForbiddenError
     ):  # otherwise an open screen would repeat the command above with every status
@@ -99,10 +96,12 @@ def node_messages(cluster: Cluster, node: str) -> list[LogMessage]:
         daemon: max(since, _ready_since(cluster, node, daemon)) for daemon in {line.daemon for line in lines}
     }
     lines = [line for line in lines if seconds and line.time >= starts[line.daemon]]
-    of_ovn = (line.message() for line in lines if line.daemon != CNI)
-    return group_messages(
-        [*filter(None, of_ovn), *cni_messages(line for line in lines if line.daemon == CNI)]
-    )
+    messages: list[LogMessage] = []
+    for daemon in sorted(starts):
+        own = [line for line in lines if line.daemon == daemon]
+        events = cni_messages(own) if daemon == CNI else filter(None, map(LogLine.message, own))
+        messages += without_recovered(list(events))
+    return group_messages(messages)
 
 
 def _ready_since(cluster: Cluster, node: str, daemon: str) -> str:

@@ -10,13 +10,14 @@ from ko_tui.backend.model.facts.nodes import all_node_names, chassis_table
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import DaemonProblem, Problem, Subject
+from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
 
 
-class NoChassis(Problem, frozen=True):
+class NoChassis(DaemonProblem, frozen=True):
     """ovn-controller removes its chassis when it is stopped. The node keeps its flows, but not its tunnels."""
 
     key = "chassis.missing"
@@ -84,7 +85,8 @@ def check_chassis(model: Model, node: NodeSubject) -> Iterator[Problem]:
     """Check that the node's ovn-controller has registered."""
     table = chassis_table(model)
     if node.name not in table.by_hostname:
-        yield NoChassis(node) if table.local else NoChassisAtAll(node)
+        problem = NoChassis(node) if table.local else NoChassisAtAll(node)
+        yield with_log(model, problem, "ovn-controller", "connection", "work")
 
 
 @ChassisHost.check

@@ -27,6 +27,7 @@ from ko_tui.backend.network.subnets.ip_objects import ALLOCATIONS
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import AddressRanges, packed
 
+LOW_SHARE = 0.05  # free addresses for each used one
 MIN_LEAKED = 8  # the status of a subnet can miss the last few changes
 _OWN_ADDRESSES = 2  # of a subnet: for u2oInterconnection and for the multicast querier
 _SUBNET_LABEL = "ovn.kubernetes.io/subnet"
@@ -56,6 +57,23 @@ class SubnetFull(ObjectProblem, frozen=True):
     )
     family: str
     used: int
+
+
+class JoinSubnetFull(SubnetFull, frozen=True):
+    effect = N_("New nodes get no address, and kube-ovn-cni does not start there.")
+    advice = N_(
+        "Enlarge it, or look for addresses of removed nodes. List them: kubectl get ips.kubeovn.io -l "
+        "ovn.kubernetes.io/subnet={name}"
+    )
+
+
+class JoinSubnetNearlyFull(JoinSubnetFull, frozen=True):
+    key = "subnet.nearly_full"
+    severity = Severity.INFO
+    title = N_("Subnet {name} is nearly full")
+    evidence = N_("{used} {family} addresses in use, {free} free")
+    effect = N_("Each new node needs one.")
+    free: int
 
 
 class Miscounted(ObjectProblem, frozen=True):
@@ -105,9 +123,20 @@ def check_free(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator
     for version in (4, 6):
         family = f"IPv{version}"
         used = subnet.used_ips(version)
-        if used and subnet.available_ips(version) == 0 and subnet.spec.protocol in (family, "Dual", ""):
-            yield SubnetFull(subject, family, int(used))
+        free = subnet.available_ips(version)
+        if (
+            not used
+            or free is None
+            or free > used * LOW_SHARE
+            or subnet.spec.protocol not in (family, "Dual", "")
+        ):
+            continue
+        is_join = subnet.name == model.flags.node_switch
+        if free == 0:
+            yield (JoinSubnetFull if is_join else SubnetFull)(subject, family, int(used))
             return
+        if is_join:
+            yield JoinSubnetNearlyFull(subject, family, int(used), int(free))
 
 
 @ObjectAudit.check_kinds(Subnet)

@@ -1,4 +1,4 @@
-"""Find the line that shows why a container of Kube-OVN ended, or does not become ready.
+"""Find the line that shows why a container of Kube-OVN ended or is not ready, or why a daemon fails at its job.
 
 That is often not the last line: the start scripts clean up when they exit, and Go programs print their stacks.
 Source: kube-ovn 1.14 to 1.16, dist/images/start-*.sh and pkg/util/klog.go.
@@ -8,11 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import takewhile
+from typing import Literal
 
 from msgspec import Struct
 
 from ko_tui.ovn.explain.catalogue import read_data
-from ko_tui.ovn.explain.logs.messages import LogMessage, parse_line, seconds_of
+from ko_tui.ovn.explain.logs.context import Entry, last_failure, open_entries
+from ko_tui.ovn.explain.logs.messages import LogMessage
+from ko_tui.ovn.explain.logs.other_lines import OtherLines
 from ko_tui.util.regex import regex
 
 SEARCHED_LINES = 60  # before the end
@@ -22,6 +25,11 @@ _STOPPING = regex(r"(?: \* )?(?:(?:Exiting|Killing) \S+ \(\d+\).*|\S+ is not run
 # LogFatalAndExit always logs from klog.go.
 _FATAL = regex(r"F\d{4} |E\d{4} \S+ +\d+ klog\.go:\d+\] |panic: |fatal error: ")
 _NO_DETAILS = ("no_caches",)  # fatal messages whose cause is in the lines before them
+_STARTED = "|00001|vlog|INFO|opened log file"
+_STACK = regex(r"(?m)^goroutine \d+ ")
+
+Failure = Literal["connection", "process", "work"]
+"""A daemon lacks its ``connection``, its ``process`` has ended or hangs, or its ``work`` is not done."""
 
 
 class LogEnding(Struct, frozen=True):
@@ -29,6 +37,7 @@ class LogEnding(Struct, frozen=True):
 
     ``needs`` has the components whose failure leads to this message. ``unreached`` has the addresses of ovn-central
     that a database which did not come up had tried. If the line ``is_last``, the program printed nothing after it.
+    ``context`` has further lines of the last failure, and ``crash`` is a sentence with the place of a panic.
     """
 
     line: str
@@ -36,25 +45,110 @@ class LogEnding(Struct, frozen=True):
     needs: tuple[str, ...] = ()
     unreached: tuple[str, ...] = ()
     is_last: bool = True
+    context: tuple[str, ...] = ()
+    crash: str = ""
+    has_error: bool = True
 
 
 def log_ending(log: str) -> LogEnding | None:
     """Return the decisive line of a container's log; None if the log is empty."""
-    lines = _until_exit(log)[-SEARCHED_LINES:]
-    if not lines:
+    entries = open_entries(_until_exit(log)[-SEARCHED_LINES:])
+    if not entries:
         return None
-    messages = [parse_line(line, before) for before, line in zip(("", *lines), lines, strict=False)]
+    last = entries[-1]
+    recent = _near_end(entries)
+    chain = last_failure(recent)
+    cause = _known_cause(recent)
+    decisive = cause or (chain[-1] if chain and not _FATAL.match(last.line) else last)
+    return LogEnding(
+        decisive.line,
+        cause.message if cause else None,
+        needs=tuple(read_data("startup")["waits"].get(decisive.key, ())) if cause else (),
+        unreached=_unreached(recent) if decisive.key == "database_not_up" else (),
+        is_last=decisive is last,
+        has_error=bool(cause or chain),
+        context=_context(
+            decisive, [*chain[:1], *chain[-1:], *([] if cause else _commands(recent, decisive))]
+        ),
+        crash=_crash_place(log) if decisive.key == "panic" else "",
+    )
+
+
+def daemon_error(lines: Sequence[str], recent: int, failures: Sequence[Failure]) -> LogEnding | None:
+    """Return the line that explains one of the ``failures``, else the last error that has no known cause, else None.
+
+    Only the ``recent`` last lines count, except for a lost connection: OVN soon stops logging its attempts.
+    """
+    start = max((index for index, line in enumerate(lines) if _STARTED in line), default=0)
+    entries = open_entries(lines[start:])
+    new = set(lines[len(lines) - recent :])
+    rules = read_data("startup")["failures"]
+    keys = [key for failure in failures for key in rules[failure]]
+    known = [entry for entry in entries if entry.key in keys and (entry.line in new or _is_attempt(entry))]
+    if known:
+        cause = min(reversed(_near_end(known)), key=lambda entry: keys.index(entry.key))
+        return LogEnding(cause.line, cause.message)
+    chain = last_failure([entry for entry in entries if entry.line in new])
+    if chain and all(map(_is_general, chain)):
+        return LogEnding(chain[-1].line, is_last=False, context=_context(chain[-1], chain[:1]))
+    return None
+
+
+def is_only_stacks(log: str) -> bool:
+    """Return whether the end of a log has the stacks of a Go program, and not the error above them."""
+    return _STACK.search(log) is not None and not any(map(_FATAL.match, log.splitlines()))
+
+
+def _is_attempt(entry: Entry) -> bool:
+    return entry.key in ("refused", "unreachable")
+
+
+def _near_end(entries: Sequence[Entry]) -> list[Entry]:
+    return [entry for entry in entries if abs(entries[-1].seconds - entry.seconds) <= SEARCHED_SECONDS]
+
+
+def _known_cause(entries: Sequence[Entry]) -> Entry | None:
+    """A fault of the pod itself takes precedence over what it waits for."""
+    last = entries[-1]
+    is_fatal = _FATAL.match(last.line) is not None
+    searched = [last] if is_fatal and last.key not in _NO_DETAILS else entries
     rules = read_data("startup")
-    waits = {key: tuple(components) for key, components in rules["waits"].items()}
-    searched = _searched(lines, messages)
-    for keys in (rules["causes"], waits):
-        for line, message in reversed(searched):
-            if message.key in keys:
-                unreached = _unreached(searched) if message.key == "database_not_up" else ()
-                return LogEnding(line, message, waits.get(message.key, ()), unreached, line == lines[-1])
-    last = messages[-1]
-    is_cause = last is not None and last.key and last.weight == "bad" and _FATAL.match(lines[-1])
-    return LogEnding(lines[-1], last if is_cause else None)
+    for keys in (rules["causes"], *([key] for key in rules["failures"]["process"]), rules["waits"]):
+        for entry in reversed(searched):
+            if entry.key in keys:
+                return entry
+    if not (is_fatal and last.key and last.message):
+        return None
+    is_exact = last.message.weight == "warn" and not last.message.is_general
+    return last if is_exact or last.message.weight == "bad" else None
+
+
+def _commands(entries: Sequence[Entry], error: Entry) -> list[Entry]:
+    """Return the command of a traced script that printed an error, and the last line, at which it may have ended."""
+    before = entries[: entries.index(error)][-1:]
+    return [*(entry for entry in before if entry.line.startswith("+")), entries[-1]]
+
+
+def _context(decisive: Entry, others: Sequence[Entry]) -> tuple[str, ...]:
+    """Return the texts that add something to the decisive line."""
+    shown = decisive.line.replace("\\", "")
+    texts = (
+        entry.text
+        for entry in others
+        if entry is not decisive and (not entry.key or entry.key != decisive.key or _is_general(entry))
+    )
+    return tuple(dict.fromkeys(text for text in texts if text.replace("\\", "") not in shown))
+
+
+def _is_general(entry: Entry) -> bool:
+    return entry.message is None or entry.message.is_general
+
+
+def _crash_place(log: str) -> str:
+    stack = OtherLines()
+    for line in log.splitlines():
+        stack.read(line.strip())
+    return next(stack.problems(), "")
 
 
 def _until_exit(log: str) -> list[str]:
@@ -71,20 +165,6 @@ def _until_exit(log: str) -> list[str]:
     return lines[:end] or lines
 
 
-def _searched(lines: Sequence[str], messages: Sequence[LogMessage | None]) -> list[tuple[str, LogMessage]]:
-    """Return the lines that may have the cause, with their messages."""
-    parsed = [(line, message) for line, message in zip(lines, messages, strict=True) if message]
-    last = messages[-1]
-    if last and _FATAL.match(lines[-1]) and last.key not in _NO_DETAILS:
-        return parsed[-1:]
-    end = max((seconds_of(message.last) for _, message in parsed if message.last), default=0)
-    return [
-        (line, message)
-        for line, message in parsed
-        if not message.last or end - seconds_of(message.last) <= SEARCHED_SECONDS
-    ]
-
-
-def _unreached(searched: Sequence[tuple[str, LogMessage]]) -> tuple[str, ...]:
-    addresses = (message.values["address"] for _, message in searched if message.key == "member_unreached")
-    return tuple(dict.fromkeys(addresses))
+def _unreached(entries: Sequence[Entry]) -> tuple[str, ...]:
+    messages = (entry.message for entry in entries if entry.message and entry.key == "member_unreached")
+    return tuple(dict.fromkeys(message.values["address"] for message in messages))

@@ -203,9 +203,7 @@ def parse_messages(texts: Iterable[str], others: OtherLines | None = None) -> It
                 yield from plain_messages(text[end : line.start()], last_line, others)
             end = line.end()
             year = (line["time"] or year)[:5]
-            message = _parse_message(line, year)
-            if message.key == "unreachable" and _left_server(last_line, message.values["peer"]):
-                message = replace(message, key="", weight="info", values={}, source="")
+            message = _after(last_line, _parse_message(line, year))
             last_line = line[0]
             if others and not message.key and message.weight == "info":
                 others.read_routine(message.module, message.text)
@@ -213,9 +211,15 @@ def parse_messages(texts: Iterable[str], others: OtherLines | None = None) -> It
         yield from plain_messages(text[end:], last_line, others)
 
 
-def _left_server(line: str, peer: str) -> bool:
-    """Return whether a client closed its connection to try another server. It then logs a failed attempt."""
-    return f"{peer}: " in line and "trying another server" in line
+def _after(line: str, message: LogMessage) -> LogMessage:
+    """Return a message as it is meant after a line: a client that leaves a server then logs a failed attempt."""
+    if (
+        message.key == "unreachable"
+        and f"{message.values['peer']}: " in line
+        and "trying another server" in line
+    ):
+        return replace(message, key="", weight="info", values={}, source="")
+    return message
 
 
 def plain_messages(
@@ -279,7 +283,9 @@ def _shorten(text: str, length: int) -> str:
 def parse_line(line: str, line_before: str = "") -> LogMessage | None:
     """Return the message of one line; None if it is neither a log line nor in the catalogue."""
     match = LOG_LINE.match(line)
-    return _parse_message(match, "") if match else _plain_message(line.strip(), line_before)
+    return (
+        _after(line_before, _parse_message(match, "")) if match else _plain_message(line.strip(), line_before)
+    )
 
 
 def kube_ovn_message(text: str) -> LogMessage | None:

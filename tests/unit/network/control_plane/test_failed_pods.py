@@ -213,6 +213,48 @@ def test_an_unknown_last_line_is_shown_as_it_is_with_the_failed_probe(broken: Br
     assert f"{pod} -c openvswitch --previous" in finding.next_step
 
 
+def test_a_container_that_is_not_ready_has_its_cause_in_the_previous_run(broken: Broken) -> None:
+    running = {"running": {"startedAt": broken.ago(90)}}
+    pod = broken.fail(CONTROLLER, RECORDS["bad-token"], state=running, restartCount=1)
+    broken.logs[pod, CONTROLLER, False] = "starting\n"
+    assert broken.findings()[0].facts["message"] == "unauthorized"
+
+
+def test_the_termination_message_replaces_the_log(broken: Broken) -> None:
+    ended = broken.ended()
+    ended["terminated"]["message"] = "unknown flag: --new"
+    broken.fail(CONTROLLER, None, lastState=ended)
+    assert broken.findings()[0].facts["message"] == "bad_flag"
+
+
+def test_the_log_file_of_a_stopped_container_is_read_in_another_pod(broken: Broken) -> None:
+    broken.fail(CENTRAL, RECORDS["central-alone"])
+    node = min(pod.node for pod in component_pods(broken.session, CENTRAL))
+    line = f"{broken.ago(30)}|00002|raft|WARN|tcp:10.0.0.1:6643: listen failed (Address already in use)"
+    broken.changed.edit_output(node, "ovsdb-server-nb.log", lambda _: line)
+    assert broken.findings()[0].facts["message"] == "cannot_listen"
+
+
+@pytest.mark.parametrize("name", ["kube-ovn-webhook", "ovn-ic-server", "vpc-dns", "gateway"])
+def test_an_optional_component_is_read(broken: Broken, name: str) -> None:
+    labels = {"ovn.kubernetes.io/vpc-nat-gw": "true"} if name == "gateway" else {}
+    metadata = {"namespace": "kube-system", "name": f"{name}-0", "labels": labels}
+    status = {"phase": "Running", "containerStatuses": [{"name": "main", "state": broken.ended()}]}
+    broken.changed.add_object("Pod", {"metadata": metadata, "status": status})
+    broken.logs[f"{name}-0", "main", False] = "[FATAL] something new\nbye\n"
+    (finding,) = broken.findings()
+    assert (finding.facts["name"], finding.facts["line"]) == (name, "[FATAL] something new")
+
+
+@pytest.mark.parametrize(("peer", "key"), [("tcp:10.0.0.1:6642", "refused"), ("unix:/run/db.sock", "")])
+def test_a_switch_pod_without_its_database(broken: Broken, peer: str, key: str) -> None:
+    broken.fail(
+        "ovs-ovn",
+        f"{broken.ago(30)}|00007|reconnect|INFO|{peer}: connection attempt failed (Connection refused)",
+    )
+    assert broken.findings()[0].facts["message"] == key
+
+
 def test_an_init_container_is_read(broken: Broken) -> None:
     broken.fail(
         "ovs-ovn", "modprobe: FATAL: Module openvswitch not found in directory /lib/modules\n", init="init"

@@ -21,19 +21,19 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.backend.model.facts.controller import controller_flags, predates
 from ko_tui.backend.model.facts.controller_flags import ControllerFlags
+from ko_tui.backend.model.facts.daemon_logs import read_log
 from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.network.gateways.routes import EmptyRouter
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.logs.context import count_failures, open_entries
 from ko_tui.ovn.explain.logs.messages import LogMessage, group_messages, parse_messages
 from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.util.regex import regex
 
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
 CLUSTER_ROLES = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", False)
 CLUSTER_ROLE_BINDINGS = Resource("rbac.authorization.k8s.io", "v1", "clusterrolebindings", False)
 _CORE_CRDS = ("vpcs", "subnets", "ips", "vlans", "provider-networks")  # every release has these
-_ERROR_LINE = regex(r"^E\d{4} ")  # klog: severity, then month and day
 
 
 def check_crds(cluster: Cluster) -> list[Finding]:
@@ -159,20 +159,20 @@ def _load_balancers(flags: ControllerFlags, number: int) -> Finding:
 
 
 def check_controller_log(cluster: Cluster) -> list[Finding]:
-    """Count the errors in the last 200 log lines of each ready kube-ovn-controller, or explain those that last."""
+    """Count the errors in the last log lines of each ready kube-ovn-controller, or explain those that last."""
     result = partial(Finding, key="controller.log", title=tr("Log of kube-ovn-controller"))
     checks = []
     for pod in map(Pod, cluster.app_pods(CONTROLLER)):
         if not pod.is_ready:
             continue
-        log = cluster.source.logs(tool_container(pod.raw), tail=200).decode("utf-8", "replace")
-        errors = [line for line in log.splitlines() if _ERROR_LINE.match(line)]
+        lines = [line.text for line in read_log(cluster, tool_container(pod.raw))]
+        errors = [entry for entry in open_entries(lines) if entry.is_error]
         if lasting := [
-            message for message in group_messages(parse_messages([log])) if message.lasting_minutes
+            message for message in group_messages(parse_messages(lines)) if message.lasting_minutes
         ]:
             checks += [_lasting_message(pod, message) for message in lasting]
         elif errors:
-            facts = {"errors": len(errors), "line": errors[-1]}
+            facts = {"errors": count_failures(errors), "line": errors[-1].line}
             evidence = tr("{errors} recent errors; latest: {line}", **facts)
             checks.append(result(Severity.INFO, evidence=evidence, object=pod.name, facts=facts))
         else:

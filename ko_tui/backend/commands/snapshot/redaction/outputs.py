@@ -16,6 +16,7 @@ from ko_tui.backend.commands.snapshot.redaction.databases import (
     redact_setting,
 )
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
+from ko_tui.backend.model.facts.certificates import DATE_LINE
 from ko_tui.ovn.linux.netlink import with_only_names
 from ko_tui.util.regex import any_of, named_groups, regex
 
@@ -56,6 +57,8 @@ def line_redactor(argv: Sequence[str]) -> LineRedactor:
     """Return the function that redacts a line of a command's output, without its line break."""
     if is_log(argv) or any(map(_FIREWALL_TOOL.fullmatch, argv)):  # a number in a comment is not a counter
         return TextRedactor.text
+    if "openssl" in argv:
+        return _redact_dates
     if LIST_NFT_TABLES[-1] in argv:
         return _redact_nft_tables
     if "ovs-ofctl" in argv or "ofproto/trace" in argv:
@@ -65,6 +68,10 @@ def line_redactor(argv: Sequence[str]) -> LineRedactor:
 
 def _redact_status(redactor: TextRedactor, line: str) -> str:
     return redactor.text(line, has_counters=True)
+
+
+def _redact_dates(redactor: TextRedactor, line: str) -> str:
+    return line if DATE_LINE.fullmatch(line) else redactor.text(line)
 
 
 def _redact_nft_tables(redactor: TextRedactor, line: str) -> str:

@@ -1,0 +1,77 @@
+"""Read the dates of the certificates with which OVN's daemons connect. Nothing else leaves the pod.
+
+All pods mount the Secret kube-ovn-tls at /var/run/tls (Kube-OVN 1.16, both charts).
+"""
+
+from __future__ import annotations
+
+import ssl
+from functools import partial
+from typing import NamedTuple
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import N_, tr
+from ko_tui.util.escaping import utc_time
+from ko_tui.util.regex import regex
+
+WARNING_SECONDS = 30 * 86400
+TIMEOUT = 8.0  # seconds
+RENEW = N_(
+    "Renew it in the Secret kube-ovn-tls. Until then, keep the pods of Kube-OVN running: open connections still work."
+)
+DATE_LINE = regex(r"not(?:Before|After)=([A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d \d{4} GMT)")
+_CA = "/var/run/tls/cacert"
+_FILES = (_CA, "/var/run/tls/cert")
+
+
+class Certificate(NamedTuple):
+    """A file, and the Unix times between which its first certificate is valid."""
+
+    file: str
+    starts_at: int
+    ends_at: int
+
+    @property
+    def title(self) -> str:
+        return tr("OVN's CA certificate") if self.file == _CA else tr("OVN's TLS certificate")
+
+    @property
+    def end_date(self) -> str:
+        return utc_time(self.ends_at)[:16].replace("T", " ") + " UTC"
+
+    @property
+    def due_at(self) -> float:
+        """When its renewal is overdue. cert-manager renews when a third of the lifetime is left."""
+        return self.ends_at - min(WARNING_SECONDS, (self.ends_at - self.starts_at) / 4)
+
+
+def overdue_certificates(cluster: Cluster, container: PodRef) -> list[Certificate]:
+    """Return the certificates of a container whose renewal is overdue, the first to expire first. Raises KoError."""
+    overdue = []
+    for outcome in cluster.runner.gather([partial(_read, cluster, container, file) for file in _FILES]):
+        if isinstance(outcome, KoError):
+            raise outcome
+        if outcome.due_at < cluster_now(cluster) and not (
+            outcome.file == _CA and _has_several_cas(cluster, container)
+        ):
+            overdue.append(outcome)
+    return sorted(overdue, key=lambda certificate: certificate.ends_at)
+
+
+def _read(cluster: Cluster, container: PodRef, file: str) -> Certificate:
+    run = cluster.run(container, ("openssl", "x509", "-noout", "-dates", "-in", file), timeout=TIMEOUT)
+    try:
+        start, end = map(ssl.cert_time_to_seconds, DATE_LINE.findall(require_success(run).stdout))
+    except ValueError:
+        raise ClusterError(tr("openssl printed no dates for {file}.", file=file), "") from None
+    return Certificate(file, start, end)
+
+
+def _has_several_cas(cluster: Cluster, container: PodRef) -> bool:
+    """After a change of the CA, the first one may no longer be in use."""
+    run = cluster.run(container, ("grep", "-c", "BEGIN.CERTIFICATE", _CA), timeout=TIMEOUT)
+    return require_success(run).stdout.strip() != "1"

@@ -1,0 +1,110 @@
+"""Check that the certificates of OVN do not expire. A cluster without TLS costs no command."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from ko_tui.backend.access.cluster.pods import (
+    CENTRAL,
+    CONTROLLER,
+    OVS_LABELS,
+    tool_container,
+    why_not_running,
+)
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import NotInSnapshotError
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.certificates import RENEW, overdue_certificates
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.shared_facts import faults_in_pod
+from ko_tui.backend.network.control_plane.central import central_pods, known_members
+from ko_tui.backend.network.control_plane.leaders import LabelOnFollower, SeveralEndpoints
+from ko_tui.backend.network.control_plane.startup import PodFails
+from ko_tui.backend.network.control_plane.subject import Central
+from ko_tui.backend.network.control_plane.workloads import component_named
+from ko_tui.backend.network.nodes.daemons import Disconnected
+from ko_tui.i18n import N_
+
+_FAILED_HANDSHAKES = ("certificate", "database_down", "database_not_up", "protocol_mismatch")
+
+
+class CertificateExpires(Problem, frozen=True):
+    key = "certificate.expires"
+    title = N_("{what} expires on {date}")
+    evidence = N_("{files} in {pod}")
+    effect = N_("After that, no component can open a connection to the OVN databases.")
+    advice = N_("Renew it in the Secret kube-ovn-tls before that date.")
+    what: str
+    date: str
+    files: tuple[str, ...]
+    pod: str
+
+
+class CertificateExpired(CertificateExpires, frozen=True):
+    key = "certificate.expired"
+    severity = Severity.CRITICAL
+    title = N_("{what} expired on {date}")
+    effect = N_(
+        "New connections to the OVN databases fail. A node whose ovs-ovn pod restarts can lose all traffic."
+    )
+    advice = RENEW
+
+    def explains(self, other: Problem) -> bool:
+        """kube-ovn-leader-checker opens a connection for each check."""
+        if isinstance(other, (SeveralEndpoints, LabelOnFollower)):
+            return True
+        if isinstance(other, PodFails) and "certificate has expired" in other.seen:
+            return other.message != "api_certificate" and other.name in (CENTRAL, CONTROLLER)
+        message = other.facts().get("message")
+        return message in _FAILED_HANDSHAKES or (type(other) is Disconnected and not message)
+
+    def resolves(self, other: Problem) -> bool:
+        return True
+
+
+@Central.check
+@fact(N_("certificates"))
+def check_certificates(model: Model, central: Central) -> Sequence[Problem]:
+    """Check the certificate and the CA in one pod."""
+    cluster = model.cluster
+    pod = _running_pod(model) if _may_use_tls(model) else None
+    if pod is None:
+        return ()
+    container = tool_container(pod.raw)
+    try:
+        overdue = faults_in_pod(model, container, partial(overdue_certificates, cluster, container))
+    except NotInSnapshotError:
+        return ()
+    expired = [certificate for certificate in overdue if certificate.ends_at < cluster_now(cluster)]
+    variant = CertificateExpired if expired else CertificateExpires
+    files = tuple(certificate.file for certificate in expired or overdue)
+    return [variant(central, first.title, first.end_date, files, pod.name) for first in overdue[:1]]
+
+
+def _may_use_tls(model: Model) -> bool:
+    """A snapshot lacks the setting, and has the dates only if TLS was on."""
+    if not model.cluster.live:
+        return not model.cluster.is_past
+    addresses = (member.status.address for members in known_members(model).values() for member in members)
+    if any(address.startswith("ssl:") for address in addresses):
+        return True
+    component = component_named(model, CENTRAL)
+    return component is not None and component.has_tls
+
+
+def _running_pod(model: Model) -> Pod | None:
+    """Return a pod of ovn-central in which commands run, or else one of ovs-ovn."""
+    unreached = {
+        member.pod for members in known_members(model).values() for member in members if member.unreached
+    }
+    pods = [pod for pod in central_pods(model) if pod.name not in unreached and _is_up(pod)]
+    pods = pods or list(filter(_is_up, map(Pod, model.cluster.current_pods(*OVS_LABELS))))
+    return min(pods, key=lambda pod: (not pod.is_ready, pod.name), default=None)
+
+
+def _is_up(pod: Pod) -> bool:
+    return pod.is_running and not why_not_running(pod.raw)

@@ -1,0 +1,41 @@
+"""Add to the problem of a daemon what its log shows. A daemon that works costs no request."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, TypeVar
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import with_logged
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import DaemonProblem
+from ko_tui.backend.model.unread import read_or
+
+if TYPE_CHECKING:
+    from ko_tui.ovn.explain.logs.ending import Failure
+
+P = TypeVar("P", bound=DaemonProblem)
+
+
+def with_log(model: Model, problem: P, daemon: str, *failures: Failure, pod: str = "") -> P:
+    """Return a problem with the error that a daemon logged: in a ``pod``, else on its node, else in any pod.
+
+    The ``failures`` select the known messages that can be its cause.
+    """
+    from ko_tui.backend.model.facts.logged_errors import logged_error  # few traces need the known messages
+
+    node = problem.subject.node
+    if model.cluster.is_past or (node and not model.may_query(node)):
+        return problem
+    return replace(problem, logged=read_or(None, logged_error, model, daemon, pod or node, failures))
+
+
+def with_pod_log(model: Model, finding: Finding, component: str, pods: Sequence[Pod]) -> Finding:
+    """Return a finding that the pods of a component are not ready, with the reason of the first as its evidence."""
+    from ko_tui.backend.model.facts.logged_errors import logged_error
+
+    logged = read_or(None, logged_error, model, component, pods[0].name, ()) if pods else None
+    return with_logged(replace(finding, evidence=""), [logged]) if logged else finding

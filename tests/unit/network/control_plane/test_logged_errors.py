@@ -1,0 +1,113 @@
+"""Log lines count only in their context, and a claim about a certificate is checked."""
+
+from __future__ import annotations
+
+import pytest
+
+from ko_tui.backend.commands.explain.text import explain_text
+from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.control_plane.subject import Central
+from ko_tui.backend.network.nodes.daemons import Disconnected, check_controller
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.ovn.explain.logs.context import count_failures, open_entries
+from ko_tui.ovn.explain.logs.ending import daemon_error, log_ending
+from ko_tui.util.escaping import utc_time
+from tests.support.changed_rows import ChangedCluster
+from tests.support.examples.control_plane import expire_certificates
+from tests.support.examples.nodes import NODE
+from tests.support.folders import FIXTURES
+from tests.unit.network.questions import make
+
+REJECTED = "stream_ssl|WARN|SSL_connect: error:0A000086:SSL routines::certificate verify failed"
+REFUSED = "reconnect|INFO|ssl:10.0.0.1:6642: connection attempt failed (Connection refused)"
+KLOG = "0112 07:00:30.000000 7 a.go:1]"
+
+
+@pytest.mark.parametrize(
+    ("texts", "is_recent", "key"),
+    [
+        ([REJECTED, REFUSED], True, "certificate"),
+        ([REJECTED, REFUSED, "reconnect|INFO|ssl:10.0.0.2:6642: connected"], True, None),
+        ([REJECTED, "reconnect|INFO|unix:/run/db.sock: connected"], True, "certificate"),
+        ([REJECTED, "vlog|INFO|opened log file a.log"], True, None),
+        (
+            [
+                "ovsdb_cs|INFO|tcp:a:6642: trying another server",
+                "reconnect|INFO|tcp:a:6642: connection attempt timed out",
+            ],
+            True,
+            None,
+        ),
+        ([REJECTED], False, None),
+        ([REFUSED], False, "refused"),
+        (["patch|WARN|Bridge 'br-a' not found for network 'a'"], True, None),
+        (["main|ERR|something new", "main|INFO|a step"], True, ""),
+    ],
+)
+def test_why_a_daemon_is_not_connected(texts: list[str], is_recent: bool, key: str | None) -> None:
+    lines = [f"2026-01-12T07:00:30.000Z|00001|{text}" for text in texts]
+    error = daemon_error(lines, len(lines) * is_recent, ["connection"])
+    assert (error and (error.message.key if error.message else "")) == key
+
+
+@pytest.mark.parametrize(
+    ("log", "line", "context"),
+    [
+        (f"E{KLOG} failed to dial apiserver\nI{KLOG} succeeded to dial host", "succeeded", ()),
+        (f"E{KLOG} the reason\nE{KLOG} exit status 1\nF{KLOG} giving up", "giving up", ("the reason",)),
+        (f"E{KLOG} the reason\nF{KLOG} a step: the reason", "a step", ()),
+        (
+            "+ tool -a\nstart.sh: line 9: tool: command not found\n+ quit",
+            "not found",
+            ("+ tool -a", "+ quit"),
+        ),
+    ],
+)
+def test_an_unknown_error_is_quoted(log: str, line: str, context: tuple[str, ...]) -> None:
+    ending = log_ending(log)
+    assert ending and line in ending.line and (ending.message, ending.context) == (None, context)
+
+
+def test_a_panic_has_its_place() -> None:
+    stack = "github.com/kubeovn/kube-ovn/pkg/example.run(0x0)\n\t/src/example.go:12 +0x1"
+    ending = log_ending(f"panic: example\n\ngoroutine 1 [running]:\n{stack}")
+    assert ending and "example.run example.go:12" in ending.crash
+
+
+def test_an_error_that_is_passed_on_counts_once() -> None:
+    assert (
+        count_failures(open_entries((FIXTURES / "real/node/cni-cancelled.log").read_text().splitlines())) == 1
+    )
+
+
+@pytest.mark.parametrize("days", [-1, 400])
+def test_a_rejected_certificate_is_expired_only_by_its_date(cluster: ChangedCluster, days: int) -> None:
+    make(cluster, Disconnected)
+    expire_certificates(cluster, days)
+    session = cluster.session
+    cluster.set_log(session.ovs(NODE).name, f"{utc_time(cluster_now(session))}|00029|{REJECTED}")
+    (problem,) = check_controller(Model(session), NodeSubject.named(NODE))
+    finding = finding_of(problem, "kube-system")
+    assert (finding.facts["message"], "expired on" in finding.evidence) == ("certificate", days < 0)
+
+
+@pytest.mark.parametrize(
+    ("days", "lifetime", "cas", "files"),
+    [(31, 3650, 1, []), (29, 3650, 1, [2]), (29, 90, 1, []), (-1, 90, 2, [1])],
+)
+def test_when_certificates_are_due(
+    cluster: ChangedCluster, days: int, lifetime: int, cas: int, files: list[int]
+) -> None:
+    expire_certificates(cluster, days, lifetime, cas)
+    assert [len(problem.files) for problem in check_all(Model(cluster.session), Central).problems] == files
+
+
+def test_a_refused_flow_is_explained_as_an_error() -> None:
+    (section,) = explain_text(
+        "Error OFPMMFC_INVALID_METER for: OFPT_FLOW_MOD (OF1.4) (xid=0x110): ADD table:19 priority=200 "
+        "cookie:0x9e945b1c actions=meter:1,resubmit(,20)"
+    ).sections
+    assert section.kind == "state" and "meter 1 does not exist" in str(section)
