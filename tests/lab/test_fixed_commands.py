@@ -27,6 +27,7 @@ CENTRAL = (
     *(f"ovsdb-client {belt} backup unix:/var/run/ovn/ovn{short}_db.sock OVN_{name}bound"
       for belt in ("", "--no-leader-only", "-t 60") for short, name in (("nb", "North"), ("sb", "South"))),
     "ls -1A /etc/ovn",
+    "df -m --output=avail,pcent /etc/ovn",
     "sha256sum /etc/ovn/ovnnb_db.db",
     "stat -c %s /etc/ovn/ovnsb_db.db",
     "nice gzip -c /etc/ovn/ovnnb_db.db",
@@ -96,6 +97,10 @@ NODE = (
 
 DROPS = (*DROPPING, "table=8 reg0=0x8000/0x8000")
 WRITES = ("tail", "-c", "1", "-F", "/etc/ovn/ovnsb_db.db")  # never ends; test_replica.py runs it
+WITH_TLS = (
+    "openssl x509 -noout -dates -in /var/run/tls/cert",
+    "grep -c BEGIN.CERTIFICATE /var/run/tls/cacert",
+)
 MAY_BE_ABSENT = {
     "/usr/sbin/ip6tables-nft", "iptables-legacy-save",
     "/usr/sbin/iptables-nft", "/kube-ovn/kube-ovn-acl-sample", "gobgp",
@@ -125,7 +130,7 @@ def state(lab: RunningLab) -> list[str]:
 
 
 def test_an_example_for_every_entry() -> None:
-    examples = [words(line) for line in (*CENTRAL, *NODE)] + [DROPS, WRITES]
+    examples = [words(line) for line in (*CENTRAL, *NODE, *WITH_TLS)] + [DROPS, WRITES]
     assert not [e for e in examples if find_fixed(e) is None]
     assert not [entry.words for entry in FIXED if not any(entry.matches(e) for e in examples)]
 

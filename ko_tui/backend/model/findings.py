@@ -81,7 +81,7 @@ def _merged(problems: Sequence[Problem], namespace: str, shown: str = "") -> Fin
         first.owner,
     )
     return with_logged(
-        finding, [each for each in _logged(problems) if not each.line or each.line not in shown]
+        finding, [each for each in _logged(problems) if (each.line or each.evidence) not in shown]
     )
 
 

@@ -17,6 +17,7 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.finding import Finding, Severity, causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.network.control_plane.certificates import CertificateExpired
 from ko_tui.backend.network.control_plane.components import Unavailable
 from ko_tui.backend.network.control_plane.leaders import SeveralEndpoints
 from ko_tui.backend.network.control_plane.placement import OmitsNode
@@ -40,7 +41,7 @@ def _problem_findings(health: Health) -> Iterator[Finding]:
 # Among findings of the same severity, those about the control plane come first, from its base upwards.
 _FIRST = (
     "restore.",
-    "certificate.expired",
+    CertificateExpired.key,
     "central.",
     "database.",
     "raft.no_",

@@ -15,6 +15,7 @@ from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.source import (
     ContainerNotFoundError,
     ForbiddenError,
+    NotInSnapshotError,
     advice_for_inconclusive,
     is_inconclusive,
 )
@@ -90,7 +91,9 @@ def require_responses(model: Model) -> None:
     """Raise UnreadError if a command has not reached one of the pods."""
     for queried in query_daemons(model):
         for argv, run in queried.runs.items():
-            if argv != DISK_SPACE and isinstance(run, KoError) and is_inconclusive(run):
+            if argv == DISK_SPACE and isinstance(run, (ForbiddenError, NotInSnapshotError)):
+                continue  # older roles and snapshots lack it
+            if isinstance(run, KoError) and is_inconclusive(run):
                 raise UnreadError.of(run, CENTRAL, Pod(queried.pod).node)
 
 

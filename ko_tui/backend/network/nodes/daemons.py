@@ -126,7 +126,7 @@ class Disconnected(DaemonProblem, frozen=True):
     pod: str
 
     def explains(self, other: Problem) -> bool:
-        if self.logged and self.logged.message and other.key == "log.repeated":
+        if self.logged and self.logged.message and other.key.startswith("log."):
             return other.facts()["message"] in (self.logged.message, *NEED_FLOWS)
         return isinstance(other, (Behind, NoFlows)) or other.key == NoTunnel.key
 
