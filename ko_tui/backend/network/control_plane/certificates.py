@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 
 from ko_tui.backend.access.cluster.pods import (
@@ -69,16 +70,19 @@ class CertificateExpired(CertificateExpires, frozen=True):
 @Central.check
 @fact(N_("certificates"))
 def check_certificates(model: Model, central: Central) -> Sequence[Problem]:
-    """Check the certificate and the CA in one pod."""
+    """Check the certificate and the CA in one pod. In a redacted snapshot, that may no longer be the first."""
+    if not _may_use_tls(model):
+        return ()
+    for pod in _running_pods(model):
+        with suppress(NotInSnapshotError):
+            return _problems_in(model, central, pod)
+    return ()
+
+
+def _problems_in(model: Model, central: Central, pod: Pod) -> Sequence[Problem]:
     cluster = model.cluster
-    pod = _running_pod(model) if _may_use_tls(model) else None
-    if pod is None:
-        return ()
     container = tool_container(pod.raw)
-    try:
-        overdue = faults_in_pod(model, container, partial(overdue_certificates, cluster, container))
-    except NotInSnapshotError:
-        return ()
+    overdue = faults_in_pod(model, container, partial(overdue_certificates, cluster, container))
     expired = [certificate for certificate in overdue if certificate.ends_at < cluster_now(cluster)]
     variant = CertificateExpired if expired else CertificateExpires
     files = tuple(certificate.file for certificate in expired or overdue)
@@ -96,14 +100,14 @@ def _may_use_tls(model: Model) -> bool:
     return component is not None and component.has_tls
 
 
-def _running_pod(model: Model) -> Pod | None:
-    """Return a pod of ovn-central in which commands run, or else one of ovs-ovn."""
+def _running_pods(model: Model) -> list[Pod]:
+    """Return the pods of ovn-central in which commands run, or else those of ovs-ovn."""
     unreached = {
         member.pod for members in known_members(model).values() for member in members if member.unreached
     }
     pods = [pod for pod in central_pods(model) if pod.name not in unreached and _is_up(pod)]
     pods = pods or list(filter(_is_up, map(Pod, model.cluster.current_pods(*OVS_LABELS))))
-    return min(pods, key=lambda pod: (not pod.is_ready, pod.name), default=None)
+    return sorted(pods, key=lambda pod: (not pod.is_ready, pod.name))
 
 
 def _is_up(pod: Pod) -> bool:
