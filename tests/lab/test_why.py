@@ -40,12 +40,12 @@ def test_the_first_missing_step_is_named(
     undo(pod)
     done = line(pod.lab, "why", pod.key, "--json")
     steps = json.loads(done.out)["checks"]
-    first = next(step for step in steps if step["severity"] != "ok")
-    assert (done.status, first["key"]) == (1, key)
-    assert title in first["title"] and first["next_step"]
+    failed = [step for step in steps if step["severity"] != "ok"]
+    assert done.status == 1 and failed[0]["next_step"]
     components = {"stopped_controller": "kube-ovn-controller", "stopped_cni": "kube-ovn-cni"}
     if component := components.get(undo.__name__):
-        assert steps[-1]["title"] == f"{component} is not ready"
+        assert failed.pop(0)["title"] == f"{component} is not ready"
+    assert failed[0]["key"] == key and title in failed[0]["title"]
     if pod.logged:
         assert steps[-1]["key"] == "pod.log" and pod.logged in steps[-1]["evidence"]
 

@@ -56,6 +56,7 @@ def _prepare(lab: RunningLab) -> None:
     for node in NODES:
         # With the userspace datapath, the kernel also answers ARP requests on eth0. rp_filter stops that.
         at(lab, f"{node.name}: sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.eth0.rp_filter=1")
+        at(lab, f"{node.name}: sysctl -w net.ipv6.conf.all.forwarding=1")
     for node in NODES:
         at(lab, f"{node.name}: ip neigh flush dev br-phys; ovs-appctl tnl/neigh/flush")
         at(lab, f"{node.name}: ip route add default via {ROUTER}; {nat_command()}")

@@ -10,6 +10,7 @@ from ko_tui.backend.access.kinds.containers import Container, ContainerPort, Con
 from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS, VMIS
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import canonical_text
+from ko_tui.util.decoders import json_decoder
 
 DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"
 NETWORK_ANNOTATIONS = (DEFAULT_NETWORK_ANNOTATION, "k8s.v1.cni.cncf.io/networks")
@@ -231,7 +232,7 @@ class NetworkAttachmentDefinition(TypedObject, frozen=True):
     def kube_ovn_plugin(self) -> PluginConfig | None:
         """The plugin in its config that is Kube-OVN, or that gets its addresses from Kube-OVN."""
         try:
-            config = msgspec.json.decode(self.spec.config, type=PluginConfig)
+            config = json_decoder(PluginConfig).decode(self.spec.config)
         except (msgspec.MsgspecError, RecursionError):
             return None
         plugins = (config, *config.plugins)

@@ -33,11 +33,12 @@ from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.pod_events import PULLING, last_kubelet_event, waits_for_kubelet
 from ko_tui.backend.model.facts.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
-from ko_tui.backend.model.finding import Finding, Report, Severity, plain_facts
+from ko_tui.backend.model.finding import Finding, Report, Severity, caused_by, plain_facts
 from ko_tui.backend.model.findings import PodFinding, finding_of, in_brief, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.network.daemon_errors import with_pod_log
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.daemons import DatabaseUnreachable
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -347,7 +348,7 @@ def _release_time(cluster: Cluster, nic: Endpoint) -> str:
 def _explained(
     cluster: Cluster, pod: Pod, component: str, step: Finding, messages: ComponentMessages
 ) -> list[Finding]:
-    """Return a missing step or its cause, then whether its component runs, and what that last reported."""
+    """Return a missing step or its cause, whether its component runs, and what that last reported."""
     if component == CNI and (event := waits_for_kubelet(cluster, pod)) is not None:
         nic = Nic.of(nics_of_pod(pod)[0])
         problem = StartFailed(nic, event.reason, event.message, pod.namespace, pod.name)
@@ -365,6 +366,8 @@ def _explained(
         notes = list(_component_down(cluster, component, messages.replicas))
     except KoError as error:
         return [*steps, _unreadable_step(pod, error)]
+    if notes and not pod.ip and (steps == [step] or "error" in steps[0].facts):
+        steps = [notes[0], caused_by(replace(steps[0], next_step=""), notes.pop())]
     return [*steps, *notes, *_last_message(cluster, pod, component, messages)]
 
 
@@ -432,4 +435,5 @@ def _component_down(cluster: Cluster, component: str, replicas: Sequence[Pod]) -
         facts = plain_facts({"name": component, "why": why, "namespace": cluster.namespace})
         title = tr("{name} is not ready", **facts)
         advice = tr("Check its pods: kubectl get pods -n {namespace} -o wide -l app={name}", **facts)
-        yield Finding(Severity.CRITICAL, "pod.component", title, why, next_step=advice, facts=facts)
+        finding = Finding(Severity.CRITICAL, "pod.component", title, why, next_step=advice, facts=facts)
+        yield with_pod_log(current_model(cluster), finding, component, replicas)

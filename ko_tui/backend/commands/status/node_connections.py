@@ -142,7 +142,7 @@ def _node_connection(sample: _Sample, summary: ConnectionSummary) -> NodeConnect
     connection = NodeConnection(pod.node, pod.key, sample.target, summary.outcome, summary.why)
     if not summary.is_lost:
         return connection
-    # The pod's own firewall is no fault of the cluster, and the pod may have been deleted meanwhile.
+    # The pod's own firewall is not a fault of the cluster, and the pod may have been deleted meanwhile.
     if summary.place == pod.display_key or summary.reason == "ended" or summary.outcome is Outcome.BLOCKED:
         return replace(connection, outcome=Outcome.NOT_CHECKED)
     why = tr("{why} (one pod on each node was tested)", why=summary.why)
