@@ -464,6 +464,7 @@ LEASES = Resource("coordination.k8s.io", "v1", "leases")
 NETWORK_POLICIES = Resource("networking.k8s.io", "v1", "networkpolicies")
 CRDS = Resource("apiextensions.k8s.io", "v1", "customresourcedefinitions", namespaced=False)
 NET_ATTACH_DEFS = Resource("k8s.cni.cncf.io", "v1", "network-attachment-definitions")
+VMS = Resource("kubevirt.io", "v1", "virtualmachines")
 VMIS = Resource("kubevirt.io", "v1", "virtualmachineinstances")
 
 

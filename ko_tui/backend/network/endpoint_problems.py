@@ -83,7 +83,7 @@ class EndpointProblems:
             if (isinstance(problem, NoBridgeMapping) and endpoint.lsp in problem.ports)
             or any(rule.covers(endpoint) for rule in problem.rules)
         ]
-        if endpoint.kind == "pod" and not endpoint.vlan:
+        if endpoint.kind in ("pod", "vm") and not endpoint.vlan:
             problems += self._of_node_ports.get((endpoint.vpc, endpoint.node), ())
         return problems
 

@@ -24,6 +24,8 @@ from ko_tui.ovn.addresses import canonical_text, in_networks, split_addresses
 from ko_tui.util.sharing import shared
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]
+GuestRole = Literal["", "primary", "secondary", "absent"]
+"""What a NIC of a virt-launcher pod is to the guest; "" until ``model/vms/endpoints.py`` has read the VM."""
 
 ENDED_PHASES = frozenset({"Terminating", "Succeeded", "Failed"})  # the ports of such pods are being removed
 NODE_PORT = "node-"  # the prefix of a node's logical port
@@ -65,6 +67,12 @@ class Endpoint(Struct, frozen=True):
     attached: tuple[Endpoint, ...] = ()  # the other NICs of a pod, if this is its first
     resolver: str = ""  # see PodSpec.resolver
     has_default_route: bool = False  # an annotation gives it to this attachment
+    in_guest: GuestRole = ""
+
+    @property
+    def is_primary(self) -> bool:
+        """Whether it is the first NIC of a pod, or the one by which the guest of a VM reaches other networks."""
+        return self.in_guest == "primary" if self.in_guest else self.kind != "attachment"
 
     @property
     def key(self) -> str:
@@ -87,7 +95,9 @@ class Endpoint(Struct, frozen=True):
     def short_name(self) -> str:
         """The name in lists: that of a VM instead of its pod, and only the first part of a NIC's provider."""
         if self.kind == "attachment":
-            return f"{self.name}@{self.provider.split('.')[0]}"
+            return f"{self.vm or self.name}@{self.provider.split('.')[0]}"
+        if self.in_guest == "absent":
+            return f"{self.name}@{self.provider}"
         return self.vm if self.kind == "vm" else self.name
 
     @property
@@ -119,7 +129,11 @@ class Endpoint(Struct, frozen=True):
         if not self.attached:
             return self
         for nic in (self, *self.attached):
-            if nic.lsp and any(in_networks(address, nic.cidr) for address in addresses):
+            if (
+                nic.lsp
+                and nic.in_guest != "absent"
+                and any(in_networks(address, nic.cidr) for address in addresses)
+            ):
                 return nic
         return next((nic for nic in self.attached if nic.has_default_route and nic.ips), self)
 
@@ -212,7 +226,8 @@ def _providers(annotations: tuple[str, ...]) -> Sequence[str]:
 
 def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
     annotation = pod.ovn_annotation
-    vm = annotation("virtualmachine", provider)
+    port_owner = annotation("virtualmachine", provider)  # not set with --keep-vm-ip=false
+    vm = port_owner or pod.vm
     # Until kube-ovn-controller has allocated them, the addresses in the annotations are only a request.
     is_requested = pod.phase == "Pending" and not annotation("allocated", provider)
     ips = () if is_requested else split_addresses(annotation("ip_address", provider))
@@ -228,7 +243,7 @@ def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
         mac="" if is_requested else intern(annotation("mac_address", provider).lower()),
         switch=intern(switch),
         vpc=intern(annotation("logical_router", provider) or DEFAULT_VPC),
-        lsp=intern(logical_port(vm or common.name, common.namespace, provider)),
+        lsp=intern(logical_port(port_owner or common.name, common.namespace, provider)),
         provider=intern(provider),
         vm=vm,
         gateway=_shared_addresses(annotation("gateway", provider)),

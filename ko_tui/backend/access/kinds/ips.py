@@ -48,6 +48,10 @@ class IP(AddressHolder, frozen=True):
         return self.spec.subnet
 
     @property
+    def is_of_vm(self) -> bool:
+        return self.spec.pod_type == "VirtualMachine"
+
+    @property
     def pod(self) -> str:
         """``namespace/name`` of its pod or VM; "" for the address of a node or router."""
         return f"{self.spec.namespace}/{self.spec.pod_name}" if self.spec.namespace else ""

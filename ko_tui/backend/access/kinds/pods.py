@@ -1,4 +1,4 @@
-"""Pods, their namespaces and networks, and VMs. A listed pod has only the fields that ``kube/decoding.py`` keeps."""
+"""Pods, their namespaces and networks. A listed pod has only the fields that ``kube/decoding.py`` keeps."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from msgspec import field
 
 from ko_tui.backend.access.kinds.base import NO_NEW_PODS, Part, ReferenceField, TypedObject
 from ko_tui.backend.access.kinds.containers import Container, ContainerPort, ContainerStatus, SecurityContext
-from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS, VMIS
+from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import canonical_text
 
@@ -14,6 +14,7 @@ DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"
 NETWORK_ANNOTATIONS = (DEFAULT_NETWORK_ANNOTATION, "k8s.v1.cni.cncf.io/networks")
 CLUSTER_DNS = "cluster"
 NODE_DNS = "node"
+GUEST_DNS = "guest"  # of a VM that is offered none, or whose offer is not known
 _NO_RESTART = N_("A new pod with this annotation gets no network.")
 
 
@@ -110,6 +111,14 @@ class Pod(TypedObject, frozen=True):
     def node(self) -> str:
         """The name of its node; "" until it is scheduled."""
         return self.spec.node_name
+
+    @property
+    def vm(self) -> str:
+        """The name of the KubeVirt VM that it runs, or ""."""
+        for owner in self.metadata.owner_references:
+            if owner.kind == "VirtualMachineInstance":
+                return owner.name
+        return ""
 
     @property
     def host_network(self) -> bool:
@@ -212,23 +221,3 @@ class NetworkAttachmentDefinition(TypedObject, frozen=True):
     resource = NET_ATTACH_DEFS
 
     spec: AttachmentSpec = AttachmentSpec()
-
-
-class MigrationState(Part, frozen=True):
-    start_timestamp: str = ""
-    end_timestamp: str = ""
-    failed: bool = False
-
-
-class VirtualMachineStatus(Part, frozen=True):
-    node_name: str = ""
-    migration_state: MigrationState | None = None
-
-
-class VirtualMachine(TypedObject, frozen=True):
-    """A running VM of KubeVirt: its VirtualMachineInstance."""
-
-    resource = VMIS
-    aliases = ("vm",)
-
-    status: VirtualMachineStatus = VirtualMachineStatus()

@@ -17,7 +17,7 @@ from ko_tui.backend.access.kinds.nat_gateways import (
 )
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.ovn_nat import OvnDnatRule, OvnEip, OvnFip, OvnNatRule, OvnSnatRule
-from ko_tui.backend.access.kinds.pods import Namespace, NetworkAttachmentDefinition, Pod, VirtualMachine
+from ko_tui.backend.access.kinds.pods import Namespace, NetworkAttachmentDefinition, Pod
 from ko_tui.backend.access.kinds.policies import (
     AdminNetworkPolicy,
     BaselineAdminNetworkPolicy,
@@ -34,6 +34,7 @@ from ko_tui.backend.access.kinds.services import (
     SwitchLBRule,
 )
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet, Vlan
+from ko_tui.backend.access.kinds.vms import VirtualMachine
 from ko_tui.backend.access.kinds.vpcs import BgpConf, EvpnConf, Vpc, VpcDns, VpcEgressGateway
 from ko_tui.backend.access.kinds.workloads import DaemonSet, Deployment, StatefulSet, Workload
 

@@ -32,6 +32,7 @@ from ko_tui.backend.model.names.selection import (
     pod_filter,
 )
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.vms.endpoints import with_guests
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, english, tr
 from ko_tui.util.arguments import OUTPUT
@@ -174,6 +175,7 @@ class Pods(Query[PodsResult], frozen=True):
             raise empty_namespace(cluster, namespace)
         is_selected = pod_filter(cluster, self.pods, namespace, self.selector, self.field_selector)
         selected = self._in_subnet(list(filter(is_selected, endpoints)))
+        selected = with_guests(cluster, selected)
         if self.pods and not selected:
             raise UsageError(
                 tr("No pods match {name!r}.", name=self.pods), tr("To list all pods: ko-tui pods")

@@ -61,6 +61,7 @@ from ko_tui.backend.access.source import (
     NETWORK_POLICIES,
     PODS,
     SERVICES,
+    VMS,
     Cancel,
     ExecResult,
     JsonObject,
@@ -107,7 +108,7 @@ from ko_tui.util.escaping import utc_time
 
 PARALLEL = 6  # requests to the cluster
 MAX_NODES = 20  # whose Open vSwitch is saved; each takes about ten execs, one of which prints all its flows
-SAVED_KINDS = (*(kind.resource for kind in KINDS.values()), EVENTS, LEASES)
+SAVED_KINDS = (*(kind.resource for kind in KINDS.values()), EVENTS, LEASES, VMS)
 DATABASES: tuple[DatabaseName, ...] = ("sb", "nb")
 # The calls that people try first on a node, as they are typed after "ko-tui".
 _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (

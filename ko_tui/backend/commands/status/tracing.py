@@ -66,7 +66,7 @@ def trace_connections(
         endpoint
         for endpoint in tracer.endpoints.values()
         if endpoint.kind != "node" and has_own_port(endpoint) and endpoint.phase != "Pending"
-        if is_source(endpoint)
+        if is_source(endpoint) and endpoint.in_guest != "absent"
     ]
     tracer.expected = list(_expected(list(tracer.endpoints.values()), pods))
     targets = _Targets(cluster, tracer, pods)
@@ -128,11 +128,11 @@ class _Targets:
     def _in_default_vpc(self) -> list[Endpoint]:
         nodes = (endpoint for endpoint in self._tracer.endpoints.values() if endpoint.kind == "node")
         vpcs = {"", controller_flags(self._cluster).cluster_router, *(node.vpc for node in nodes)}
-        return [pod for pod in self._pods if pod.vpc in vpcs and pod.kind != "attachment"]
+        return [pod for pod in self._pods if pod.vpc in vpcs and pod.is_primary]
 
     def _vpc_dns(self) -> Iterator[TargetCheck]:
         """Yield a check for each VPC with a VpcDns. Of several in one VPC, Kube-OVN activates one."""
-        pods = [pod for pod in self._pods if pod.kind != "attachment"]
+        pods = [pod for pod in self._pods if pod.is_primary]
         if len(pods) == len(self._in_default_vpc):
             return
         servers = _optional(self._cluster, VpcDns)
@@ -334,7 +334,13 @@ def trace_few(
 def _other_servers(pods: Sequence[Endpoint], service: Endpoint) -> TargetCheck:
     """Return the check for the pods whose dnsConfig names another server than a Service."""
     others = [pod for pod in pods if pod.resolver not in ("", CLUSTER_DNS, NODE_DNS, *service.ips)]
-    return _unknown_dns(others, tr("Its dnsConfig names another server."))
+    guests = _unknown_dns(
+        [pod for pod in others if pod.vm], tr("The guest is not known to use this DNS Service.")
+    )
+    configured = _unknown_dns(
+        [pod for pod in others if not pod.vm], tr("Its dnsConfig names another server.")
+    )
+    return TargetCheck.combined("dns", (configured, guests))
 
 
 def _other_family(pods: Sequence[Endpoint], service: Endpoint) -> TargetCheck:

@@ -103,7 +103,7 @@ def lookup_plans(cluster: Cluster, plan: TracePlan) -> list[TracePlan]:
 
 def lookup_request(client: Endpoint) -> TraceRequest | None:
     """Return the query to the first name server of a pod; None if it has those of its node."""
-    if client.kind not in ("pod", "attachment") or client.host_network:
+    if client.kind not in ("pod", "vm", "attachment") or client.host_network:
         return None
     server = DNS_SERVICE if client.resolver in ("", CLUSTER_DNS) else client.resolver
     if server != DNS_SERVICE and not is_address(server):

@@ -20,7 +20,7 @@ def target_ports(result: TraceResult | None) -> set[int]:
 def container_ports(cluster: Cluster, result: TraceResult | None) -> set[int]:
     """Return the ports that one pod behind a trace's Service declares now; none if no pod can be read."""
     addresses = set(map(host_of, result.service_endpoints if result else ()))
-    pods = (end for end in cluster.inventory().endpoints if end.kind == "pod" and end.lsp)
+    pods = (end for end in cluster.inventory().endpoints if end.kind in ("pod", "vm") and end.lsp)
     pod = next((pod for pod in pods if addresses.intersection(pod.ips)), None)
     if pod is None:
         return set()

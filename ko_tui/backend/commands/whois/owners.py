@@ -18,6 +18,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
+from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.registry import KINDS, LISTED_KINDS, WORKLOAD_KINDS
 from ko_tui.backend.access.kinds.services import ServiceCIDR, rule_of_service
 from ko_tui.backend.access.objects import KubeObject
@@ -26,6 +27,7 @@ from ko_tui.backend.access.source import Cancel, NotFoundError, NotInSnapshotErr
 from ko_tui.backend.model.facts.controller import predates
 from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.vms.endpoints import with_guests
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
 from ko_tui.catalog import text_for
@@ -165,7 +167,11 @@ def build_index(
     """Return the index of an inventory, of the objects of ``kinds``, and of the router ports."""
     problems = list(inventory.problems)
     endpoints = by_address(inventory.endpoints)
-    owners = [owner for endpoint in inventory.endpoints for owner in _endpoint_owners(endpoint)]
+    owners = [
+        owner
+        for endpoint in with_guests(cluster, inventory.endpoints)
+        for owner in _endpoint_owners(endpoint)
+    ]
     for kind, items in _list_other_kinds(cluster, kinds, cancel):
         if not isinstance(items, KoError):
             owners += (
@@ -244,6 +250,19 @@ def _endpoint_owners(endpoint: Endpoint) -> Iterator[Owner]:
         yield owner("join", addresses=join_ips, mac=endpoint.mac, subnet=endpoint.switch)
     elif endpoint.phase in ("Succeeded", "Failed"):  # its addresses were released
         yield owner(endpoint.kind)
+    elif endpoint.in_guest == "absent":
+        yield owner(
+            "launcher",
+            kind="Pod",
+            object_name=endpoint.name,
+            addresses=endpoint.ips,
+            mac=endpoint.mac,
+            subnet=endpoint.switch,
+        )
+    elif endpoint.in_guest:
+        yield owner(
+            "vm", kind="VirtualMachine", addresses=endpoint.ips, mac=endpoint.mac, subnet=endpoint.switch
+        )
     else:
         own_ips = () if endpoint.host_network else endpoint.ips  # with hostNetwork they are the node's
         yield owner(endpoint.kind, addresses=own_ips, mac=endpoint.mac, subnet=endpoint.switch)
@@ -278,6 +297,17 @@ def object_owner(item: TypedObject, endpoints: _EndpointsByAddress) -> Owner:
     if not isinstance(item, AddressOwner):
         cidrs = tuple(item.spec.cidrs) if isinstance(item, ServiceCIDR) else ()
         return Owner("", item.kind, item.namespace, item.name, cidrs, vpc=item.vpc)
+    if isinstance(item, IP) and item.is_of_vm:
+        spec = item.spec
+        return Owner(
+            "kept",
+            "VirtualMachine",
+            spec.namespace,
+            spec.pod_name,
+            tuple(item.addresses),
+            spec.mac_address.lower(),
+            item.subnet,
+        )
     inner = ",".join(item.inner_addresses)
     return Owner(
         item.role,

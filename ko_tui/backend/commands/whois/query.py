@@ -36,6 +36,7 @@ from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_subject
 from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of, parse_resource, split_destination
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks, in_ranges, parse_networks, split_addresses
@@ -108,6 +109,8 @@ class Whois(Query[WhoisResult], frozen=True):
             result = _objects_of_kind(cluster, text, cancel) or whois(cluster, text, cancel=cancel)
             if result.state == "no_match" and (key := _endpoint_key(cluster, text, frontend)):
                 result = whois(cluster, key, cancel=cancel)
+            if result.state == "no_match" and (vm := find_stopped_vm(cluster, text)):
+                result = _result(text, [object_owner(ip, {}) for ip in vm.ips], ())
         for problem in result.problems:
             frontend.note(problem)
         if len(result.owners) == 1:

@@ -39,6 +39,7 @@ from ko_tui.backend.commands.status.tracing import target_backends
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.commands.whois.query import Whois, WhoisResult, whois
+from ko_tui.backend.commands.why.vm import explain_stopped, with_guest
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     CRASHED,
@@ -61,6 +62,7 @@ from ko_tui.backend.model.names.syntax import (
 )
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
@@ -114,6 +116,8 @@ class Why(Query[WhyResult], frozen=True):
         try:
             return self._explain_endpoint(cluster, name, cancel, frontend)
         except UnknownNameError:
+            if vm := find_stopped_vm(cluster, name):
+                return replace(report_result(explain_stopped(cluster, vm)), has_steps=True)
             subnets = matching_names(name, (subnet.name for subnet in read_or((), cluster.objects, SUBNETS)))
             if name in subnets or (subnets and is_shortened(name)):
                 return _diagnose(cluster, "subnet", name, cancel, frontend)
@@ -239,7 +243,9 @@ def _owning_pod(cluster: Cluster, address: str, namespace: str, cancel: Cancel) 
     if not is_address(address):
         return ""
     owners = whois(cluster, address, cancel=cancel).owners
-    pods = [owner for owner in owners if owner.role in ("pod", "attachment", "vm") and owner.subnet]
+    pods = [
+        owner for owner in owners if owner.role in ("pod", "attachment", "vm", "launcher") and owner.subnet
+    ]
     pods = [pod for pod in pods if pod.namespace == namespace] or pods
     if len(pods) > 1:
         raise UsageError(
@@ -266,6 +272,7 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
     if RANK[report.worst] >= RANK[Severity.INFO]:
         later = findings_of(_check_running, cluster, (nic, *nic.attached), cancel)
         report = Report(_title(nic, later) or report.title, [*report.checks, *later])
+    report = with_guest(cluster, nic, report)
     return Report(report.title, [_with_cluster_flags(cluster, check) for check in report.checks])
 
 

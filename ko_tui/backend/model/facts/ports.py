@@ -8,7 +8,8 @@ from functools import partial
 from ko_tui.backend.access.cluster.connection import ROWS_AGE
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint, node_endpoint, pod_endpoints
 from ko_tui.backend.access.kinds.nodes import Node
-from ko_tui.backend.access.kinds.pods import Pod, VirtualMachine, VirtualMachineStatus
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.vms import VirtualMachine, VirtualMachineStatus
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.backend.access.source import VMIS, ForbiddenError, NotFoundError, NotInSnapshotError

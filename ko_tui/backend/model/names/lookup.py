@@ -34,13 +34,21 @@ from ko_tui.backend.model.names.pod_lookup import (
     pod_by_name,
     pod_by_prefix,
     pod_not_found,
+    vm_by_name,
     with_prefix,
     workload_pods,
 )
 from ko_tui.backend.model.names.printed_names import key_elsewhere, unshortened_key, whole_name
-from ko_tui.backend.model.names.syntax import ResourceName, from_dns_name, parse_pod_hostname, parse_resource
+from ko_tui.backend.model.names.syntax import (
+    VM_KINDS,
+    ResourceName,
+    from_dns_name,
+    parse_pod_hostname,
+    parse_resource,
+)
 from ko_tui.backend.model.names.trace_names import object_of, trace_names, with_lookups
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.vms.endpoints import guest_endpoint
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
@@ -226,7 +234,7 @@ def find_source(cluster: Cluster, text: str, namespace: str) -> Endpoint:
         if endpoint.phase == "Pending":
             advice = tr("Find the reason: ko-tui why {key}", key=endpoint.key)
         raise NotTraceableError(tr("{key}: {why}", key=endpoint.key, why=endpoint.why_untraceable), advice)
-    return endpoint
+    return guest_endpoint(cluster, endpoint, text)
 
 
 def _sender_with(cluster: Cluster, address: Endpoint, namespace: str) -> Endpoint:
@@ -321,6 +329,8 @@ def _by_kind(cluster: Cluster, resource: ResourceName) -> Endpoint:
         return _node(cluster, name)
     if kind == "Service":
         return _service(cluster, name, namespace)
+    if kind in VM_KINDS:
+        return vm_by_name(cluster, namespace, name)
     if pod := pod_by_name(cluster, namespace, name) or pod_by_prefix(cluster, namespace, name):
         return pod
     raise pod_not_found(cluster, namespace, name)
@@ -338,7 +348,7 @@ def find_destination(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     """Return an endpoint as find_endpoint does; an address gives the running pod or the Service that has it."""
     endpoint = find_endpoint(cluster, text, namespace, prefer_service=True)
     if endpoint.kind != "address":
-        return endpoint
+        return guest_endpoint(cluster, endpoint, text)
     if pod := owner_of_address(cluster, endpoint.name, namespace):
         return endpoint if pod.host_network else replace(pod, ips=endpoint.ips)
     services = map(service_endpoint, _services_that_may_have(cluster, endpoint.name))

@@ -8,8 +8,9 @@ from typing import TypeVar
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, workload_of
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.vms import VirtualMachine
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.access.source import PODS, NotFoundError, UnknownNameError
+from ko_tui.backend.access.source import PODS, VMIS, NotFoundError, UnknownNameError
 from ko_tui.backend.model.names.name_suggestions import suggest_pod
 from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.syntax import WORKLOADS, ResourceName, is_abbreviation, parse_resource
@@ -141,10 +142,28 @@ def _main_nic(nics: Sequence[Endpoint]) -> Endpoint:
     return first if first.lsp or first.host_network else next((nic for nic in nics if nic.lsp), first)
 
 
-def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]:
-    """Return the NICs of a KubeVirt VM: those of its virt-launcher pod that runs, or else of one that starts."""
-    pods = read_or(
-        (), cluster.objects, PODS, namespace=namespace, label_selector=f"vm.kubevirt.io/name={name}"
+def vm_by_name(cluster: Cluster, namespace: str, text: str) -> Endpoint:
+    """Return the NIC for ``VM[@PROVIDER]``. Raises UnknownNameError if the VM has no pod."""
+    name, _, provider = text.partition("@")
+    if nics := _pod_of_vm(cluster, namespace, name):
+        return _select_nic(nics, provider)
+    if (nic := pod_by_name(cluster, namespace, text)) and nic.vm:
+        return nic
+    raise UnknownNameError(
+        tr("No running VM {name!r} found in namespace {namespace!r}.", name=name, namespace=namespace),
+        tr("To list the VMs: kubectl get virtualmachines -n {namespace}", namespace=namespace),
     )
-    launchers = (pod for phase in ("Running", "Pending") for pod in pods if Pod(pod).phase == phase)
-    return next((nics_at_the_time(cluster, pod) for pod in launchers), [])
+
+
+def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]:
+    """Return the NICs of a KubeVirt VM: those of the pod in which its guest runs, or else of one that starts."""
+    # That label has the VM's hostname, if its spec sets one.
+    for selector in (f"vm.kubevirt.io/name={name}", "kubevirt.io=virt-launcher"):
+        listed = map(Pod, read_or((), cluster.objects, PODS, namespace=namespace, label_selector=selector))
+        own = (pod for pod in listed if (pod.vm or pod.labels.get("vm.kubevirt.io/name")) == name)
+        if pods := [pod for pod in own if not pod.has_ended]:
+            instance = read_or(None, cluster.source.get, VMIS, namespace, name) if pods[1:] else None
+            node = VirtualMachine(instance).status.node_name if instance else ""
+            current = max(pods, key=lambda pod: (pod.is_running, pod.node == node))
+            return nics_at_the_time(cluster, current.raw)
+    return []

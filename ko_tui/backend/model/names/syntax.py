@@ -31,6 +31,7 @@ _SHORT_NAMES = {
 KINDS_BY_ALIAS = {
     alias: kind for kind, short in _SHORT_NAMES.items() for alias in (short, kind.lower(), f"{kind.lower()}s")
 }
+VM_KINDS = ("VirtualMachine", "VirtualMachineInstance")
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job")
 
 _DEFAULT_PORTS = {

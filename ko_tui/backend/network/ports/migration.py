@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import ClassVar
 
-from ko_tui.backend.access.kinds.pods import VirtualMachineStatus
+from ko_tui.backend.access.kinds.vms import VirtualMachineStatus
 from ko_tui.backend.model.ages import is_being_applied, is_within
 from ko_tui.backend.model.facts.nat import floating_ips
 from ko_tui.backend.model.facts.port_bindings import PortBinding

@@ -68,10 +68,7 @@ def _nic_annotations(keys: tuple[str, ...]) -> Sequence[tuple[str, str, str]]:
 
 
 def _vm_of(pod: Pod) -> str:
-    for owner in pod.metadata.owner_references:
-        if owner.kind == "VirtualMachineInstance":
-            return f"{pod.namespace}/{owner.name}"
-    return ""
+    return pod.vm and f"{pod.namespace}/{pod.vm}"
 
 
 ALLOCATIONS = Index(

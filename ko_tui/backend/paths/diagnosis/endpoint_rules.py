@@ -132,7 +132,7 @@ def no_dhcp(trace: TracedPacket, model: Model) -> Finding | None:
     packet = trace.packet
     if (packet.src_port, packet.dst_port) not in _DHCP_PORTS or not trace.is_direct_request:
         return None
-    if trace.destination.lsp or trace.flows.verdict is Verdict.REPLIED:
+    if trace.destination.lsp or trace.flows.verdict is Verdict.REPLIED or trace.reason == "acl":
         return None
     source = trace.source
     return verdict_finding(

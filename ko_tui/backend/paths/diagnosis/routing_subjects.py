@@ -78,7 +78,7 @@ def _suspects(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[O
         yield from (ObjectRef("Vpc", name) for name in (trace.source.vpc, target.vpc, *routing.routers))
         yield from (ObjectRef("Subnet", name) for name in (trace.source.switch, target.switch))
         yield ObjectRef("Node", target.node)
-        pods = (end for end in (trace.source, target) if end.kind == "pod")
+        pods = (end for end in (trace.source, target) if end.kind in ("pod", "vm"))
         yield from (ObjectRef("Pod", pod.name, namespace=pod.namespace) for pod in pods)
     elif routing.routers:
         yield from _ignored_vpcs(model, routing)

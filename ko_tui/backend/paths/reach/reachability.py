@@ -21,6 +21,7 @@ from ko_tui.backend.model.facts.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.slow_reads import list_in_parallel
+from ko_tui.backend.model.vms.endpoints import with_guests
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.subject import Nic, needs_port
@@ -125,7 +126,7 @@ class Reachability:
             _prefetch_for_reasons(cluster, cancel)
         if endpoints is None:
             endpoints = cluster.inventory(cancel=cancel).endpoints
-        self.roster = Roster(list(endpoints))
+        self.roster = Roster(with_guests(cluster, endpoints))
         self.endpoints = self.roster.endpoints
         self.expected: Sequence[TargetPort] = ()
         self._surveys: dict[int, Survey] = {}  # by IP family

@@ -520,7 +520,7 @@ def _describe_inport(source: Endpoint, request: TraceRequest) -> str:
             source=request.source,
             name=source.name,
         )
-    if source.kind == "vm":
+    if source.kind == "vm" and source.lsp.startswith(f"{source.vm}."):
         return tr("A KubeVirt VM: its port is named after the VM {vm}, not after the pod.", vm=source.vm)
     if source.kind == "attachment":
         return tr("The NIC of the network attachment {provider}.", provider=source.provider)

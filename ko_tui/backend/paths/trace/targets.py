@@ -7,6 +7,7 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.pods import GUEST_DNS
 from ko_tui.backend.access.source import UnknownNameError
 from ko_tui.backend.model.names.lookup import find_destination, find_source
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
@@ -32,6 +33,11 @@ def with_named_target(cluster: Cluster, request: TraceRequest) -> TraceRequest:
     source = (
         None if request.source == EVERY_SOURCE else find_source(cluster, request.source, request.namespace)
     )
+    if name == "dns" and source and source.resolver == GUEST_DNS:
+        raise UsageError(
+            tr("The DNS server of the guest is not known."),
+            tr("Find the reason: ko-tui why {key}", key=source.key),
+        )
     if name == "dns":
         return _to_dns(request, source.resolver if source and is_address(source.resolver) else DNS_SERVICE)
     if source is None or not source.gateway:

@@ -49,6 +49,8 @@ def _has_free_key(parent: str, key: str, value: Any) -> bool:
 
 
 def _redact_string(redactor: TextRedactor, text: str, field: str) -> str:
+    if field in ("networkData", "networkDataBase64"):
+        return "?"  # it only matters that a guest may have static settings
     if field == "match":
         return redactor.text(shareable_match(redactor, text))
     if (document := _embedded_json(text)) is not None:

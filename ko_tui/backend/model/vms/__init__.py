@@ -1,0 +1,1 @@
+"""The guests of KubeVirt's VMs: their NICs, and the settings that these are offered."""

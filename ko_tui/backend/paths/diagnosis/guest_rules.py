@@ -1,0 +1,27 @@
+"""Rules for packets that OVN delivers to the pod of a VM."""
+
+from __future__ import annotations
+
+from ko_tui.backend.model.facts.ports import known_receiver
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.vms.guest import read_guest
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.i18n import tr
+from ko_tui.ovn.verdict import Verdict
+
+
+def misses_guest(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a request for an interface of a virt-launcher pod that its guest does not have."""
+    if not (trace.flows.arrives and trace.is_ordinary_request):
+        return None
+    receiver = trace.destination
+    if receiver.kind == "service":
+        receiver = known_receiver(model, receiver, trace.last_address())
+    guest = read_guest(model, receiver) if receiver.lsp in trace.outputs else None
+    if guest is None or guest.nic_on(receiver.lsp):
+        return None
+    title = tr("Arrives at the pod of VM {vm}, but its guest has no NIC in this network.", vm=guest.vm.key)
+    advice = tr("To list the guest's addresses: ko-tui why vm/{vm}", vm=guest.vm.key)
+    return verdict_finding("launcher_only", Verdict.UNKNOWN, title, advice)
