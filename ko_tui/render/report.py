@@ -123,7 +123,7 @@ def _check_lines(check: Finding, width: int, location: str) -> list[Line]:
 
 
 def _passed_lines(check: Finding, title: str) -> list[Line]:
-    outcome = Outcome.ALLOWED if check.key == "pod.traced" else Outcome.DELIVERED
+    outcome = Outcome.ALLOWED if check.key in ("pod.traced", "vm.settings") else Outcome.DELIVERED
     evidence = check.evidence
     if check.severity is Severity.SKIPPED:
         outcome = Outcome.NOT_CHECKED

@@ -23,7 +23,10 @@ from ko_tui.backend.access.source import (
     EVENTS,
     LEASES,
     PODS,
+    VMIS,
     ExecResult,
+    Listing,
+    NotFoundError,
     NotInSnapshotError,
     PodRef,
     Resource,
@@ -243,7 +246,16 @@ class _SavedObjects:
     """The methods that a source had before they were replaced."""
 
     def __init__(self, source: Any) -> None:
-        self.info, self.list, self.get = source.info, source.list, source.get
+        self.info, self._list, self.get = source.info, source.list, source.get
+
+    def list(self, resource: Resource, **options: Any) -> Any:
+        """KubeVirt counts as installed, so that tests can add VMs."""
+        try:
+            return self._list(resource, **options)
+        except NotFoundError:
+            if resource is not VMIS:
+                raise
+            return Listing([])
 
 
 def _forget_reads(cluster: Cluster) -> None:

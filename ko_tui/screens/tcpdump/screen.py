@@ -12,7 +12,7 @@ from textual.widget import Widget
 from textual.widgets import Input
 
 from ko_tui.backend.commands.query_fields import given_fields
-from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.names.lookup import find_nic
 from ko_tui.backend.model.packets.capture import CaptureRequest, capture, check_filter
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, plural, tr
@@ -204,7 +204,7 @@ class TcpdumpScreen(FormScreen):
         def run(session: Cluster, cancel: Cancel) -> list[str]:
             if file:
                 check_free(Path(file), advice=tr("Choose another name."))
-            endpoints = tuple(find_endpoint(session, name, session.default_namespace) for name in names)
+            endpoints = tuple(find_nic(session, name, session.default_namespace) for name in names)
             return capture(
                 session,
                 CaptureRequest(endpoints, check_filter(expression.split()), count, seconds, file=file),

@@ -154,3 +154,10 @@ class VmDefinition(TypedObject, frozen=True):
 
     spec: VmDefinitionSpec = VmDefinitionSpec()
     status: VmDefinitionStatus = VmDefinitionStatus()
+
+    @property
+    def state(self) -> str:
+        """Its status in kubectl, with the error if its pod cannot be created."""
+        failed = (("Failure", "True"), ("Synchronized", "False"))
+        errors = (each.message for each in self.conditions if (each.type, each.status) in failed)
+        return ": ".join(filter(None, (self.status.printable_status, *errors)))

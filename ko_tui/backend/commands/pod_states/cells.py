@@ -227,6 +227,8 @@ def _untraced(end: Endpoint, target: Target) -> Cell:
     if target != "gateway" or not end.gateway:
         return Cell(text=tr(_NO_TARGET[target]))
     why = tr("The gateway is on the physical network.") if end.vlan else ""
+    if end.vm and not why:
+        why = tr("Only the NICs that the guest has are traced.")
     return Cell(Outcome.NOT_CHECKED, why, TargetPacket(end.gateway.partition(",")[0], "icmp", 0))
 
 

@@ -183,7 +183,10 @@ def whois(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> Whois
             _reject_malformed_address(text)
         return _result(text, owners, index.problems)
     problems = list(index.problems)
-    owners = owners or [*_reservations(cluster, address, cancel), *_ports(cluster, address, problems)]
+    if not any(address in (owner.mac, *owner.addresses) for owner in owners):  # at most NAT rules for it
+        reserved = _reservations(cluster, address, cancel)
+        kept = [owner for owner in reserved if owner.role == "kept"]
+        owners = [*kept, *owners] or [*reserved, *_ports(cluster, address, problems)]
     if owners or MAC.fullmatch(address):
         return _result(address, owners, problems)
     subnets = _containing_subnets(cluster, address, cancel)

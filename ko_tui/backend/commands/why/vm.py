@@ -38,8 +38,9 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
     if not nic.vm or nic.phase != "Running" or cluster.is_past:
         return report
     own = findings_of(_guest_findings, current_model(cluster), nic)
-    checks = sorted((*map(_with_doubt, report.checks), *own), key=lambda check: check.severity not in PASSED)
-    worst = min(checks, key=lambda check: (RANK[check.severity], not check.key.startswith("vm.")))
+    of_pod = [check for check in report.checks if not _is_other_pod_ip(nic, check)]
+    checks = sorted((*map(_with_doubt, of_pod), *own), key=lambda check: check.severity not in PASSED)
+    worst = min(checks, key=lambda check: (RANK[check.severity], check.key == "pod.unverified"))
     is_of_guest = worst.key.startswith("vm.") or worst in own
     if not is_of_guest or worst.severity in PASSED:
         return Report(report.title.replace(nic.key, _name(nic)) if nic.is_primary else report.title, checks)
@@ -51,6 +52,10 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
 
 def _name(nic: Endpoint) -> str:
     return f"vm/{nic.namespace}/{nic.vm}"
+
+
+def _is_other_pod_ip(nic: Endpoint, step: Finding) -> bool:
+    return step.key == "pod.started" and step.severity is Severity.OK and step.facts["address"] not in nic.ips
 
 
 def _with_doubt(finding: Finding) -> Finding:
@@ -215,9 +220,7 @@ def explain_stopped(cluster: Cluster, vm: StoppedVm) -> Report:
                     Finding(Severity.OK, "vm.kept_port", tr("Logical switch port"), ip.name, facts=facts)
                 )
     title = tr("VM {vm} is not running", vm=vm.key)
-    state = (
-        vm.definition.status.printable_status if vm.definition else tr("its VirtualMachine is not available")
-    )
+    state = vm.definition.state if vm.definition else tr("its VirtualMachine is not available")
     advice = tr(
         "Check its state: kubectl describe virtualmachine -n {namespace} {name}",
         namespace=vm.namespace,

@@ -48,7 +48,7 @@ from ko_tui.backend.model.names.syntax import (
 )
 from ko_tui.backend.model.names.trace_names import object_of, trace_names, with_lookups
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.vms.endpoints import guest_endpoint
+from ko_tui.backend.model.vms.endpoints import guest_endpoint, with_guests
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
@@ -242,7 +242,9 @@ def _sender_with(cluster: Cluster, address: Endpoint, namespace: str) -> Endpoin
     pod = owner_of_address(cluster, address.name, namespace)
     if pod and pod.host_network:
         return _node(cluster, pod.node)
-    return pod or read_or(None, node_with_address, cluster, address.name) or address
+    if pod:
+        return with_guests(cluster, [pod])[0]
+    return read_or(None, node_with_address, cluster, address.name) or address
 
 
 def find_endpoint(cluster: Cluster, text: str, namespace: str, *, prefer_service: bool = False) -> Endpoint:
@@ -270,6 +272,11 @@ def find_endpoint(cluster: Cluster, text: str, namespace: str, *, prefer_service
     except NotInSnapshotError:
         return _bound_endpoint(cluster, text.removeprefix("pod/"), namespace)
     return pod or _by_other_name(cluster, text, namespace, prefer_service)
+
+
+def find_nic(cluster: Cluster, text: str, namespace: str) -> Endpoint:
+    """Return an endpoint as find_endpoint does; for a VM, a NIC that its guest has."""
+    return guest_endpoint(cluster, find_endpoint(cluster, text, namespace), text)
 
 
 def _by_other_name(cluster: Cluster, text: str, namespace: str, prefer_service: bool) -> Endpoint:

@@ -23,18 +23,20 @@ def with_guests(cluster: Cluster, endpoints: Iterable[Endpoint]) -> list[Endpoin
 
 
 def guest_endpoint(cluster: Cluster, end: Endpoint, name: str) -> Endpoint:
-    """Return the primary NIC of the guest if the ``name`` of an endpoint is that of a VM or its pod, not of one NIC."""
+    """Return a NIC as the guest uses it. Its primary NIC replaces one that it lacks, unless ``name`` has "@"."""
     guest = read_or(None, read_guest, current_model(cluster), end) if end.vm else None
     if guest is None:
         return end
+    if guest.nic_on(end.lsp) and (end.kind == "vm" or "@" in name):
+        return _in_guest(guest, end)
     if "@" in name:
-        return _in_guest(guest, end) if guest.nic_on(end.lsp) else end
+        return end
     return _in_guest(guest, (guest.primary.port if guest.primary else None) or end)
 
 
 def _in_guest(guest: Guest, end: Endpoint) -> Endpoint:
     end = _with_role(guest, end)
-    if end.in_guest == "secondary" and not end.attached:
+    if end.in_guest == "secondary" and end.kind == "attachment":
         return end
     others = (nic.port for nic in guest.nics if nic.port and nic.port.lsp != end.lsp)
     return replace(end, attached=tuple(_with_role(guest, replace(port, attached=())) for port in others))

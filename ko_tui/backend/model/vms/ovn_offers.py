@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from functools import lru_cache
 
 from ko_tui.backend.access.cluster.connection import ROWS_AGE
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -13,13 +14,14 @@ from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.vms.settings import Origin, Settings, is_default_route
 from ko_tui.ovn.addresses import canonical_text, in_family, in_networks, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row, many
-from ko_tui.util.regex import regex
 
 _COLUMNS = {4: "dhcpv4_options", 6: "dhcpv6_options"}
 _REQUIRED_OPTIONS = {4: {"server_id", "server_mac", "lease_time"}, 6: {"server_id"}}
-_CONSTANT = regex(
-    r'".*"|[\da-fA-Fx.:/]+|\{[^{};]+\}|true|false'
-)  # ovn-northd copies each value into an action
+_NOT_IN_ACTIONS = ("server_mac", "dhcpv6_stateless", "fqdn")
+_ACTIONS = {
+    4: "reg0[3] = put_dhcp_opts(offerip = 0.0.0.0, {} = {});",
+    6: "reg0[3] = put_dhcpv6_opts({} = {});",
+}
 _QUERIES = (
     RowQuery("nb", "DHCP_Options", ("_uuid", "cidr", "options")),
     RowQuery("nb", "Logical_Router_Port", ("name", "networks", "ipv6_ra_configs")),
@@ -54,10 +56,22 @@ def ovn_offer(model: Model, port: Endpoint, family: int) -> Settings:
     ):
         options = row["options"]
     for name, value in options.items():
-        if not _CONSTANT.fullmatch(value.strip()):
+        if name not in _NOT_IN_ACTIONS and not _is_valid(_ACTIONS[family].format(name, value)):
             return Settings(family, Origin.NONE, invalid_option=f"{name}={value}")
     offer = _ipv4_offer(port, options) if family == 4 else _ipv6_offer(model, port, options)
     return offer or Settings(family, Origin.PHYSICAL if port.vlan else Origin.NONE)
+
+
+@lru_cache(1024)
+def _is_valid(action: str) -> bool:
+    """ovn-northd copies the options into an action. If that does not parse, ovn-controller skips its flow."""
+    from ko_tui.ovn.language.action_parser import parse  # slow to import
+
+    try:
+        parse(action)
+    except ValueError:
+        return False
+    return True
 
 
 def _ipv4_offer(port: Endpoint, options: Mapping[str, str]) -> Settings | None:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.ips import IP
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.vms import VmDefinition
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import VMS, ForbiddenError, NotFoundError, NotInSnapshotError
@@ -62,5 +63,7 @@ def find_stopped_vm(cluster: Cluster, text: str) -> StoppedVm | None:
     definition = vm_definition(cluster, namespace, name)
     if not (kind or definition or read_or(None, cluster.source.get, IP.resource, "", f"{name}.{namespace}")):
         return None  # a mistyped name is not worth a list of all addresses
+    if any(pod.vm == name and not pod.has_ended for pod in list_optional(cluster, Pod, namespace)):
+        return None
     ips = [ip for ip in list_optional(cluster, IP) if ip.is_of_vm and ip.pod == f"{namespace}/{name}"]
     return StoppedVm(namespace, name, definition, ips) if definition or ips else None

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.model.facts.ports import known_receiver
+from ko_tui.backend.model.facts.ports import known_receiver, nic_of_port
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.i18n import tr
@@ -25,3 +26,10 @@ def misses_guest(trace: TracedPacket, model: Model) -> Finding | None:
     title = tr("Arrives at the pod of VM {vm}, but its guest has no NIC in this network.", vm=guest.vm.key)
     advice = tr("To list the guest's addresses: ko-tui why vm/{vm}", vm=guest.vm.key)
     return verdict_finding("launcher_only", Verdict.UNKNOWN, title, advice)
+
+
+def is_primary_in_guest(model: Model, port: str) -> bool:
+    """Return whether the guest of a VM reaches other networks by a logical port. Raises UnreadError."""
+    nic = read_if_available(None, nic_of_port, model, port)
+    guest = read_guest(model, nic) if nic else None
+    return guest is not None and guest.primary is not None and guest.primary is guest.nic_on(port)

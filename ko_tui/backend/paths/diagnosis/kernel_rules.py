@@ -15,6 +15,7 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.devices import NoJoinAddress
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.paths.diagnosis.exit_rules import leaves_ovn
+from ko_tui.backend.paths.diagnosis.guest_rules import is_primary_in_guest
 from ko_tui.backend.paths.diagnosis.subject_rules import check_path, end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.i18n import tr
@@ -144,6 +145,8 @@ def receiver_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
         or not trace.is_ordinary_request
         or not _is_routed_by_kernel(trace)
     ):
+        return None
+    if is_primary_in_guest(model, delivery.port):
         return None
     title = tr(
         "Arrives via attachment NIC {port}, but the pod probably replies through its primary interface, "

@@ -44,7 +44,11 @@ def kinds_of(model: Model, endpoints: Sequence[Endpoint], unusual: Container[str
             endpoint.has_default_route,
             settings(endpoint.node),
         )
-        state = conditions.get(endpoint.key), *(address for address in endpoint.ips if address in unusual)
+        state = (
+            conditions.get(endpoint.key),
+            endpoint.in_guest == "absent",
+            *(address for address in endpoint.ips if address in unusual),
+        )
         other_vpcs = tuple(nic.vpc for nic in endpoint.attached if nic.vpc != endpoint.vpc)
         when_dropped.append((endpoint.vpc, other_vpcs, routes, state))
         switch = endpoint.vpc in contested and endpoint.switch  # only routed packets meet a learned route

@@ -17,7 +17,7 @@ from ko_tui.backend.commands.ko.tcpdump.merger import PacketMerger
 from ko_tui.backend.commands.ko.tcpdump.options import TimeFormat, translate_options
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.names.lookup import find_nic
 from ko_tui.backend.model.packets.capture import (
     DEFAULT_SECONDS,
     SNAPLEN,
@@ -141,7 +141,7 @@ class Tcpdump(Query[Result], frozen=True):
     def _request(self, cluster: Cluster) -> CaptureRequest:
         names = (self.endpoint, *self.also)
         return CaptureRequest(
-            tuple(find_endpoint(cluster, name, cluster.default_namespace) for name in names),
+            tuple(find_nic(cluster, name, cluster.default_namespace) for name in names),
             check_filter(self.filter),
             count=self.count,
             seconds=self.seconds,
