@@ -11,6 +11,7 @@ from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
 from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints
 from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests, vpcs
 from ko_tui.backend.network.subnets.refusals import check as refusals
+from ko_tui.backend.network.subnets.refusals import plugin
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.i18n import N_
 
@@ -21,11 +22,11 @@ __all__ = [
     "health_check_sources",
     "held_back",
     "ignored",
-    "ip_objects",
     "learned_routes",
     "load_balancer_pods",
     "lost_endpoints",
     "manifests",
+    "plugin",
     "readiness",
     "references",
     "refusals",
@@ -44,6 +45,7 @@ AUDITS: tuple[type[Subject], ...] = (
     ObjectAudit,
     Outlier,
     PendingPod,
+    ip_objects.ReportedAddress,
     events.WarnedObject,
     bgp.BgpSpeaker,
     nat.NatGatewayPod,

@@ -37,7 +37,7 @@ from ko_tui.backend.model.names.lookup import nics_by_port_binding, service_port
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.backend.network.services.endpoints import backend_addresses
+from ko_tui.backend.network.services.endpoints import backend_addresses, known_backends
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, UNCONFIRMED
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach
@@ -53,6 +53,7 @@ NO_VPC_DNS = "no_vpc_dns"
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
 _UNREAD = (PATH_UNREAD, UNCONFIRMED, "not_traced")
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
+MAX_SERVERS = 4  # of DNS and the API, whose nodes are queried for the sake of their clients
 MAX_FEW = 150
 """The number of endpoints up to which their own checks and traces cost less than those of a large cluster."""
 
@@ -108,7 +109,7 @@ class _Targets:
     def dns(self) -> TargetCheck:
         """Trace to the DNS that each pod uses: that of the cluster in the default VPC, and a VpcDns in another."""
         checks = list(self._vpc_dns())
-        if (service := _cluster_dns(self._tracer.endpoints.values())) is not None:
+        if (service := cluster_dns(self._tracer.endpoints.values())) is not None:
             clients = [pod for pod in self._in_default_vpc if pod.resolver in ("", CLUSTER_DNS, *service.ips)]
             checks[:0] = (
                 self._trace("dns", service, Protocol.UDP, 53, clients),
@@ -154,7 +155,7 @@ class _Targets:
 
     def _to_vpc_dns(self, name: str, service: Endpoint, pods: Sequence[Endpoint]) -> Iterator[TargetCheck]:
         """Yield the checks for the pods of a VPC. They use its VpcDns only if they have that address as name server."""
-        usual = _cluster_dns(self._tracer.endpoints.values())
+        usual = cluster_dns(self._tracer.endpoints.values())
         has_own_address = usual is not None and set(usual.ips).isdisjoint(service.ips)
         unset = [pod for pod in pods if has_own_address and pod.resolver in ("", CLUSTER_DNS)]
         resolvers = service.ips if has_own_address else ("", CLUSTER_DNS, *service.ips)
@@ -300,7 +301,7 @@ def _optional(cluster: Cluster, kind: type[ObjectT]) -> Sequence[ObjectT]:
 
 def target_services(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
     """Return the Services to which pods may be traced."""
-    dns = _cluster_dns(endpoints)
+    dns = cluster_dns(endpoints)
     return [
         end
         for end in endpoints
@@ -313,6 +314,13 @@ def target_backends(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[End
     addresses = {ip for service in target_services(endpoints) for ip in backend_addresses(cluster, service)}
     nodes = [end for end in endpoints if end.kind == "node" and not addresses.isdisjoint(end.ips)]
     return [*nics_by_port_binding(cluster, addresses), *nodes]
+
+
+def dns_servers(cluster: Cluster, service: Endpoint, pod: Endpoint) -> list[str]:
+    """Return the addresses of the other pods that serve a DNS Service, in the IP family of a trace from a pod."""
+    is_ipv6 = not (pod.ip(4) and service.ip(4))
+    addresses = {backend.address for backend in known_backends(cluster, service) if backend.ready}
+    return sorted(address for address in addresses if (":" in address) == is_ipv6 and address not in pod.ips)
 
 
 def trace_few(
@@ -360,7 +368,7 @@ def _unknown_dns(pods: Sequence[Endpoint], why: str) -> TargetCheck:
     return TargetCheck("dns", len(pods), len(pods), unknown_pods=[*reasons], reasons=reasons)
 
 
-def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
+def cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
     services = (
         endpoint
         for endpoint in endpoints

@@ -16,6 +16,7 @@ from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
 from ko_tui.backend.model.findings import finding_of, noting_unread
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.vms.guest import Guest, GuestNic, read_guest, reported_addresses
 from ko_tui.backend.model.vms.launcher_offers import attachment_key, cni_config
 from ko_tui.backend.model.vms.settings import Origin, Settings
@@ -39,7 +40,7 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
         return report
     own = findings_of(_guest_findings, current_model(cluster), nic)
     of_pod = [check for check in report.checks if not _is_other_pod_ip(nic, check)]
-    checks = sorted((*map(_with_doubt, of_pod), *own), key=lambda check: check.severity not in PASSED)
+    checks = sorted((*map(_for_guest, of_pod), *own), key=lambda check: check.severity not in PASSED)
     worst = min(checks, key=lambda check: (RANK[check.severity], check.key == "pod.unverified"))
     is_of_guest = worst.key.startswith("vm.") or worst in own
     if not is_of_guest or worst.severity in PASSED:
@@ -58,7 +59,9 @@ def _is_other_pod_ip(nic: Endpoint, step: Finding) -> bool:
     return step.key == "pod.started" and step.severity is Severity.OK and step.facts["address"] not in nic.ips
 
 
-def _with_doubt(finding: Finding) -> Finding:
+def _for_guest(finding: Finding) -> Finding:
+    if finding.key == "pod.unverified":  # a probe cannot start in a guest
+        return replace(finding, next_step=tr("Connect from inside the guest."))
     if not finding.facts.get("is_doubtful"):
         return finding
     effect = join(" ", (finding.effect, tr("Its cloud-init network data was not checked.")))
@@ -149,6 +152,7 @@ def _settings_step(nic: GuestNic, settings: Settings) -> Finding:
         reported = settings.addresses or reported_addresses([nic.status], settings.family)
         text = join(", ", (tr("set by {origin}", origin=origin), *reported))
     severity = Severity.OK if settings.is_read and settings.addresses else Severity.SKIPPED
+    facts["outcome"] = (Outcome.ALLOWED if severity is Severity.OK else Outcome.NOT_CHECKED).value
     return Finding(severity, "vm.settings", f"{nic.name} IPv{settings.family}", text, facts=facts)
 
 

@@ -6,7 +6,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import chain
 from sys import intern
+from typing import Self
 
+from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -20,7 +22,7 @@ from ko_tui.backend.network.objects.links import is_missing
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
 from ko_tui.backend.network.subnets.claims import RESERVED_LABEL, SHARDS, Claim, claims_in, shards_of
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.addresses import packed
+from ko_tui.ovn.addresses import in_networks, packed
 
 
 class OrphanedIp(ObjectProblem, frozen=True):
@@ -49,6 +51,19 @@ class UnrecordedAddress(ObjectProblem, frozen=True):
     subnet: str
     address: str
     seen: str
+
+
+class ReassignedAddress(ObjectProblem, frozen=True):
+    key = "ip.reassigned"
+    delay = OBJECT_DELAY
+    title = N_("Pod {name} runs with another address than Kube-OVN has assigned to it")
+    many = N_("{count} pods run with other addresses than Kube-OVN has assigned to them")
+    brief = N_("it runs with another address than assigned")
+    evidence = N_("{reported} in its status, {address} in its annotation and its IP object")
+    effect = N_("Services use the address in its status, and OVN the other one.")
+    advice = N_("Recreate the pod ({interrupts_pod}).")
+    reported: str
+    address: str
 
 
 def _allocations(pod: Pod) -> Iterator[Claim]:
@@ -133,3 +148,34 @@ def check_recorded(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[P
             yield UnrecordedAddress(
                 subject, nic.subnet, address, differs if known else f"{address} ({nic.subnet})"
             )
+
+
+def _reports_other_address(pod: Pod) -> bool:
+    assigned = pod.ovn_annotation("ip_address")
+    if not (pod.ip and assigned) or pod.ip in assigned.split(","):
+        return False
+    is_allocated = pod.ovn_annotation("allocated") == "true" and needs_network(pod) and not pod.is_terminating
+    return is_allocated and packed(pod.ip) not in map(packed, assigned.split(","))
+
+
+_WITH_OTHER_ADDRESS = Index("Pod", lambda pod: [(None, pod.key)] if _reports_other_address(pod) else ())
+
+
+class ReportedAddress(ObjectSubject, frozen=True):
+    """A pod, for the check of the address in its status, which lists no IP objects."""
+
+    @classmethod
+    def all(cls, model: Model) -> Iterator[Self]:
+        return (cls.named(Pod, key) for key in sorted(model.lookup(_WITH_OTHER_ADDRESS, None)))
+
+
+@ReportedAddress.check_kinds(Pod)
+def check_reported_address(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
+    """Check that the kubelet reports the assigned address. One outside of all subnets is from another CNI."""
+    if not _reports_other_address(pod):
+        return
+    nic = nics_of_pod(pod)[0]
+    ip = model.object(IP, nic.lsp)
+    is_in_subnet = any(in_networks(pod.ip, subnet.spec.cidr_block) for subnet in model.objects(Subnet))
+    if ip and is_in_subnet and set(map(packed, ip.addresses)) == set(map(packed, nic.ips)):
+        yield ReassignedAddress(subject, ",".join(pod.ips), ip.spec.ip_address)
