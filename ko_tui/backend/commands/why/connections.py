@@ -139,7 +139,7 @@ def _failure(
         advice = tr("Create a VpcDns, or set a name server that its VPC reaches in the pod's dnsConfig.")
         if each.needed.nic.vm:
             advice = tr(
-                "Offer the guest a name server that its VPC reaches: by dns_server with OVN's DHCP, or else by dnsConfig."
+                "Offer the guest a name server that its VPC reaches: by dns_server with OVN's DHCP, or by dnsConfig."
             )
         return replace(failure, advice=advice) if each.needed.nic.vpc != DEFAULT_VPC else failure
     return replace(failure, is_intended=False) if known and known.problem else failure
