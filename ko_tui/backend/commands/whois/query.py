@@ -36,6 +36,7 @@ from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_subject
 from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of, parse_resource, split_destination
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks, in_ranges, parse_networks, split_addresses
@@ -108,6 +109,8 @@ class Whois(Query[WhoisResult], frozen=True):
             result = _objects_of_kind(cluster, text, cancel) or whois(cluster, text, cancel=cancel)
             if result.state == "no_match" and (key := _endpoint_key(cluster, text, frontend)):
                 result = whois(cluster, key, cancel=cancel)
+            if result.state == "no_match" and (vm := find_stopped_vm(cluster, text)):
+                result = _result(text, [object_owner(ip, {}) for ip in vm.ips], ())
         for problem in result.problems:
             frontend.note(problem)
         if len(result.owners) == 1:
@@ -180,7 +183,10 @@ def whois(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> Whois
             _reject_malformed_address(text)
         return _result(text, owners, index.problems)
     problems = list(index.problems)
-    owners = owners or [*_reservations(cluster, address, cancel), *_ports(cluster, address, problems)]
+    if not any(address in (owner.mac, *owner.addresses) for owner in owners):  # at most NAT rules for it
+        reserved = _reservations(cluster, address, cancel)
+        kept = [owner for owner in reserved if owner.role == "kept"]
+        owners = [*kept, *owners] or [*reserved, *_ports(cluster, address, problems)]
     if owners or MAC.fullmatch(address):
         return _result(address, owners, problems)
     subnets = _containing_subnets(cluster, address, cancel)

@@ -47,6 +47,7 @@ from ko_tui.backend.commands.whois.query import Whois, WhoisResult, whois
 from ko_tui.backend.commands.why.connections import connection_steps
 from ko_tui.backend.commands.why.needs import PodNeeds
 from ko_tui.backend.commands.why.records import differing_records
+from ko_tui.backend.commands.why.vm import explain_stopped, with_guest
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     CRASHED,
@@ -68,6 +69,7 @@ from ko_tui.backend.model.names.syntax import (
     split_destination,
 )
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
@@ -141,6 +143,8 @@ class Why(Query[WhyResult], frozen=True):
         try:
             return self._explain_endpoint(cluster, name, cancel, frontend)
         except UnknownNameError:
+            if vm := find_stopped_vm(cluster, name):
+                return replace(report_result(explain_stopped(cluster, vm)), has_steps=True)
             subnets = matching_names(name, (subnet.name for subnet in read_or((), cluster.objects, SUBNETS)))
             if name in subnets or (subnets and is_shortened(name)):
                 return _diagnose(cluster, "subnet", name, cancel, frontend)
@@ -270,7 +274,9 @@ def _owning_pod(cluster: Cluster, address: str, namespace: str, cancel: Cancel) 
     if not is_address(address):
         return ""
     owners = whois(cluster, address, cancel=cancel).owners
-    pods = [owner for owner in owners if owner.role in ("pod", "attachment", "vm") and owner.subnet]
+    pods = [
+        owner for owner in owners if owner.role in ("pod", "attachment", "vm", "launcher") and owner.subnet
+    ]
     pods = [pod for pod in pods if pod.namespace == namespace] or pods
     if len(pods) > 1:
         raise UsageError(
@@ -301,6 +307,7 @@ def explain_network(
         report = Report(_title(nic, later) or report.title, [*report.checks, *later])
     else:
         report.checks += findings_of(_other_problems, cluster, nic, report.checks, cancel)
+    report = with_guest(cluster, nic, report)
     return Report(report.title, [_with_cluster_flags(cluster, check) for check in report.checks])
 
 
