@@ -152,3 +152,18 @@ def test_a_nic_in_the_default_subnet(model: ChangedCluster, provider: str, is_re
 
 def test_a_pod_without_its_way_out_does_not_pass(fenced: ChangedCluster) -> None:
     assert findings(fenced, "shop/saver")["connection.outside"].severity == "warning"
+
+
+def test_a_default_network_of_multus_is_the_way_to_dns(model: ChangedCluster) -> None:
+    def replace_first_nic(pod: dict[str, Any]) -> None:
+        kept = {
+            key: value for key, value in pod["metadata"]["annotations"].items() if key.startswith("net1.")
+        }
+        pod["metadata"]["annotations"] = kept | {"v1.multus-cni.io/default-network": "default/net1"}
+        pod["status"] |= {"podIP": "10.20.0.5", "podIPs": [{"ip": "10.20.0.5"}]}
+
+    model.edit_object("Pod", "default/multi", replace_first_nic)
+    model.patch_object("Pod", "default/multi", spec={"dnsPolicy": "ClusterFirst"})
+    checks = Why("default/multi").run(model.session).checks
+    assert "pod.outside" not in {check.key for check in checks}
+    assert any(check.facts.get("target") == "dns" or check.key == "connection.dns" for check in checks)

@@ -265,7 +265,8 @@ def _has_default_route(pod: Pod, provider: str) -> bool:
     """Return whether an annotation of Kube-OVN or of Multus puts the default route on an attachment."""
     if pod.ovn_annotation("default_route", provider) == "true":
         return True
-    networks = parse_attachments(pod, NETWORK_ANNOTATIONS[1], having="default-route") or ()
+    networks = parse_attachments(pod, NETWORK_ANNOTATIONS[1], having="default-route")
+    networks = networks or parse_attachments(pod, NETWORK_ANNOTATIONS[0]) or []
     return any(provider.startswith(f"{network.name}.{network.namespace}.") for network in networks)
 
 

@@ -7,7 +7,7 @@ from msgspec import field
 
 from ko_tui.backend.access.kinds.base import NO_NEW_PODS, Part, ReferenceField, TypedObject
 from ko_tui.backend.access.kinds.containers import Container, ContainerPort, ContainerStatus, SecurityContext
-from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS
+from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS, JsonObject
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.util.decoders import json_decoder
@@ -220,6 +220,7 @@ class PluginConfig(Part, frozen=True):
 
     type: str = ""
     provider: str = ""
+    routes: list[JsonObject] | None = None
     ipam: PluginConfig | None = None
     plugins: tuple[PluginConfig, ...] = ()
 

@@ -14,11 +14,18 @@ from functools import partial
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, logical_port, nics_of_pod
+from ko_tui.backend.access.cluster.endpoints import (
+    ENDED_PHASES,
+    Endpoint,
+    has_port,
+    logical_port,
+    nics_of_pod,
+)
 from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, why_not_running
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import NODES, PODS, NotFoundError
 from ko_tui.backend.commands.pod_states.address_use import address_use
 from ko_tui.backend.commands.pod_states.gateway_check import failed_gateway_check
@@ -58,7 +65,7 @@ from ko_tui.backend.network.subnets.counters import SubnetFull
 from ko_tui.backend.network.subnets.refusals.check import RefusedByIpam, awaited_subnets, find_refusal
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed, check_plugin
 from ko_tui.backend.network.subnets.refusals.pools import FullPool
-from ko_tui.backend.network.subnets.refusals.providers import unusable_providers
+from ko_tui.backend.network.subnets.refusals.providers import requested_providers, unusable_providers
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod, subnet_names
 from ko_tui.backend.network.subnets.refusals.subnets import NoSubnet, UnusableSubnet, lacking_subnet
 from ko_tui.errors import KoError
@@ -81,13 +88,14 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
     faster, but also reads those after a missing one.
     """
     pod = Pod(cluster.source.get(PODS, nic.namespace, nic.name))
-    if why := _why_not_in_ovn(nic):
+    nics = _nics_in_ovn(cluster, pod, nic, other_nics)
+    if why := _why_not_in_ovn(nics[0]):
         title = tr("{name} has no port in OVN", name=nic.key)
         return Report(nic.key, [Finding(Severity.INFO, "pod.outside", title, why, facts={"name": nic.key})])
     done: dict[Finding, Finding] = {}  # by the step without its facts: some are the same for every NIC
     messages = {component: ComponentMessages(cluster, component, pod) for component in (CONTROLLER, CNI)}
     try:
-        for component, step in _steps(cluster, pod, (_with_port(pod, nic), *other_nics), ahead=ahead):
+        for component, step in _steps(cluster, pod, [_with_port(pod, each) for each in nics], ahead=ahead):
             if step.severity is not Severity.OK:
                 failed = [step]
                 if component and not isinstance(step, Crash):
@@ -123,6 +131,19 @@ def _without_blamed_subnet(done: Iterable[Finding], cause: Finding) -> list[Find
 
 def _names(text: str) -> set[str]:
     return {name.strip() for name in text.split(",")}
+
+
+def _nics_in_ovn(
+    cluster: Cluster, pod: Pod, first: Endpoint, others: Sequence[Endpoint]
+) -> Sequence[Endpoint]:
+    """Return the NICs that Kube-OVN sets up. Multus can replace the first, or another CNI can provide it."""
+    if first.lsp or first.host_network:
+        return first, *others
+    providers = requested_providers(current_model(cluster), pod)
+    if DEFAULT_PROVIDER in providers and not first.ips:
+        return first, *others
+    awaited = [replace(first, provider=name) for name in providers if has_port(name) and not first.ips]
+    return others or awaited or [first]
 
 
 def _why_not_in_ovn(nic: Endpoint) -> str:
@@ -338,7 +359,7 @@ def _failed_step(model: Model, nic: Endpoint, problem: Problem) -> Finding:
 def _release_time(cluster: Cluster, nic: Endpoint) -> str:
     """Return when ovn-controller logged that it released a NIC's port, if it has not claimed it since; otherwise ""."""
     event = rf"(\S+)T([\d:]+)\S*Z\|.*\|(Claiming|Releasing) lport {re.escape(nic.lsp)} "
-    events = re.findall(event, log_tail(cluster, cluster.ovs(nic.node)))
+    events = re.findall(event, "\n".join(line.text for line in log_tail(cluster, cluster.ovs(nic.node))))
     if not events:
         return ""
     day, time, action = events[-1]

@@ -74,6 +74,9 @@ def connection_steps(
         steps += _target_steps(
             traced.check(target), [each for each in followed if each.needed.purpose == target]
         )
+    purposes = {each.purpose for each in needed}
+    if "outside" in purposes and "dns" not in purposes and not traced.check("dns").traced:
+        steps.append(_unverified("dns", tr("Its name server is not known, or is not reached through OVN.")))
     steps += _outside_steps([each for each in followed if each.needed.purpose == "outside"])
     return _without_consequences(steps)
 

@@ -58,7 +58,7 @@ class PodNeeds:
 
         Of a Service with many endpoints, only one is followed.
         """
-        if (self._pod.kind == "attachment" and not self._pod.is_primary) or self._pod.host_network:
+        if self._pod.kind == "attachment" and not self._pod.has_default_route:
             return
         server = self._name_server(traced)
         nic = self._pod.nic_to(server.ips if server else ())

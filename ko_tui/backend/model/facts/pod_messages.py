@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, tool_container
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.model.facts.daemon_logs import LogLine, read_log
 from ko_tui.backend.model.facts.pod_events import last_network_event
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
@@ -19,7 +20,7 @@ from ko_tui.util.regex import regex
 
 LOG_LINES = 2000  # of each log that is searched for the pod
 _ERROR_LINE = regex(r"[EF]\d{4} ")  # klog: severity, then month and day
-_ERROR_MESSAGE = regex(r"(?:\d\S+ )?[EF]\d{4} [^\]]*\] (.*)")  # a saved log can have a timestamp in front
+_ERROR_MESSAGE = regex(r"[EF]\d{4} [^\]]*\] (.*)")
 # The line with which a work queue ends a failed attempt (Kube-OVN pkg/controller/controller.go).
 _FAILED_ATTEMPT = regex(
     r"""error syncing (?:add(?:/update)? (\w+) )?\\?["']([^"'\\]+)\\?["']: (.*?)(?:, requeuing.*)?$"""
@@ -74,9 +75,8 @@ class ComponentMessages:
         return self._cluster.cache.get(("timed log", *containers), read, max_age=THIS_QUESTION).value
 
     def _read_log(self, containers: Sequence[PodRef]) -> list[tuple[str, str]]:
-        logs = (log_tail(self._cluster, container, timestamps=True) for container in containers)
-        lines = (line.partition(" ") for log in logs for line in log.splitlines())
-        return sorted(((time, text) for time, _, text in lines), key=itemgetter(0))
+        lines = (line for container in containers for line in log_tail(self._cluster, container))
+        return sorted(((line.time, line.text) for line in lines), key=itemgetter(0))
 
     @cached_property
     def _lines(self) -> list[str]:
@@ -85,7 +85,7 @@ class ComponentMessages:
         names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
         mentions_pod = re.compile(rf"(?<![\w-])({names})(?![\w-])")
         created = pod.metadata.creation_timestamp[:_SECONDS_LENGTH]
-        lines = (text for time, text in self._log if time >= created and pod.name in text)
+        lines = (text for time, text in self._log if (time or created) >= created and pod.name in text)
         return list(filter(mentions_pod.search, lines))
 
 
@@ -106,13 +106,12 @@ def controller_errors(cluster: Cluster) -> Sequence[str]:
 
     def read() -> list[str]:
         containers = [tool_container(pod, CONTROLLER) for pod in read_or((), cluster.app_pods, CONTROLLER)]
-        lines = (line for container in containers for line in log_tail(cluster, container).splitlines())
+        lines = (line.text for container in containers for line in log_tail(cluster, container))
         return [match[1] for line in sorted(lines) if (match := _ERROR_MESSAGE.match(line))]
 
     return cluster.cache.get("controller errors", read, max_age=60.0).value
 
 
-def log_tail(cluster: Cluster, pod: PodRef, *, timestamps: bool = False) -> str:
-    """Return the last lines of a container's log; "" if it cannot be read."""
-    log = read_or(b"", cluster.source.logs, pod, tail=LOG_LINES, timestamps=timestamps)
-    return log.decode("utf-8", "replace")
+def log_tail(cluster: Cluster, pod: PodRef) -> Sequence[LogLine]:
+    """Return the last lines of a container's log; none if it cannot be read."""
+    return read_or((), read_log, cluster, pod, tail=LOG_LINES)

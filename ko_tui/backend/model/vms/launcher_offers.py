@@ -9,7 +9,7 @@ import json
 from typing import Any
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NetworkAttachmentDefinition, Pod
+from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NetworkAttachmentDefinition, PluginConfig, Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vms import PodNetwork, VmNetwork
 from ko_tui.backend.model.model import Model
@@ -33,8 +33,9 @@ def masquerade_offer(port: Endpoint, network: VmNetwork, family: int) -> Setting
 
 def copied_offer(model: Model, pod: Pod, port: Endpoint, network: VmNetwork, family: int) -> Settings:
     """Return the address and the routes that kube-ovn-cni gave an interface of the pod, and the pod's resolver."""
+    config = cni_config(model, pod, network)
     listed = [
-        *_objects(cni_config(model, pod, network).get("routes")),
+        *_objects(config and config.routes),
         *_objects(_json(pod.ovn_annotation("routes", port.provider))),
     ]
     pairs = ((str(route.get("dst", "")), str(route.get("gw", ""))) for route in listed)
@@ -67,15 +68,12 @@ def attachment_key(pod: Pod, network: VmNetwork) -> str:
     return name if "/" in name or not name else f"{pod.namespace}/{name}"
 
 
-def cni_config(model: Model, pod: Pod, network: VmNetwork) -> dict[str, Any]:
-    """Return the configuration of the plugin kube-ovn for a Multus network; {} if it has none."""
+def cni_config(model: Model, pod: Pod, network: VmNetwork) -> PluginConfig | None:
+    """Return the configuration of the plugin kube-ovn for a Multus network; None if it has none."""
     key = attachment_key(pod, network)
     attachment = read_if_available(None, model.object, NetworkAttachmentDefinition, key) if key else None
-    for config in _objects([_json(attachment.spec.config)] if attachment else None):
-        for plugin in (config, *_objects(config.get("plugins"))):
-            if plugin.get("type") == "kube-ovn":
-                return plugin
-    return {}
+    plugin = attachment.kube_ovn_plugin if attachment else None
+    return plugin if plugin and plugin.is_kube_ovn else None
 
 
 def _json(text: str) -> Any:
