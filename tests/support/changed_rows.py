@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 from uuid import uuid4
@@ -28,6 +29,7 @@ from ko_tui.backend.access.source import (
     PodRef,
     Resource,
 )
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from tests.support.recordings import FOLDER
@@ -94,6 +96,14 @@ class ChangedCluster:
     def restore(self, database: Database) -> None:
         """Go back to an earlier :attr:`database`."""
         self._source._databases["nb"] = database
+        _forget_reads(self.session)
+
+    def nbctl(self, line: str) -> None:
+        """Run ovn-nbctl on the saved databases, and let this machine's ovn-northd write the flows."""
+        self._original_south = self._original_south or self._source.database("sb")
+        with OvnCopy(self.session) as copy:
+            copy.nbctl(shlex.split(line))
+            self._source._databases.update(copy.databases())
         _forget_reads(self.session)
 
     def set(self, table: str, record: str, **columns: Any) -> None:

@@ -18,6 +18,10 @@ ON_MODEL = f"--snapshot={MODEL_FILE}"
 """The option that runs a command on it."""
 MODEL_COMMAND = shlex.join(("ko-tui", "--snapshot", MODEL_FILE))
 """How the commands start that ko-tui suggests for it."""
+PEERING_FILE = str(FIXTURES / "saved" / "peering-with-default-vpc.kosnap")
+"""Vpc ten-b and the default VPC have a peering and routes to each other, but no policyRoutes."""
+DIGIT_FILE = str(FIXTURES / "saved" / "subnet-name-with-digit.kosnap")
+"""shop/saver is in Subnet 10-7-backup. SwitchLBRule one has a backend without ip_port_mappings."""
 DOUBT = "OVN_Southbound has lost quorum."
 
 

@@ -14,6 +14,7 @@ from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import ObjectRows, RowBatch, TableRow, row_subject
 from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.network.gateways import rows as gateway_rows
+from ko_tui.backend.network.invalid_matches import invalid_policy_subjects
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.peers import Pods
 from ko_tui.backend.network.policies.written_rows import security_groups
@@ -89,7 +90,8 @@ def pod_subjects(model: Model, nics: Sequence[Endpoint]) -> Iterator[Subject]:
             yield from _policy_subjects(model, kind, nics)
         except UnreadError:  # their checks report it
             yield from RowBatch.of(model, [kind])
-    for switch in sorted({nic.switch for nic in nics if nic.switch}):  # last, since it raises UnreadError
+    yield from read_if_available((), invalid_policy_subjects, model)  # these last: they raise UnreadError
+    for switch in sorted({nic.switch for nic in nics if nic.switch}):
         for key in read_if_available((), service_rows.services_absent_from, model, switch):
             yield row_subject("Service", key)
 

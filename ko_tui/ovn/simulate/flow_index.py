@@ -264,7 +264,7 @@ class FlowTable:
             flow.actions = self.index.actions(flow.actions_text, self.pipeline, self.table)
         except (LanguageError, UnknownName) as error:
             flow.broken = f"{error}"
-            if flow.broken.startswith("$"):
+            if isinstance(error, UnknownName) and flow.broken.startswith("$"):
                 self.missing_sets[flow.match] = None
             southbound.warnings.append(f"flow {flow.uuid[:8]} is left out: {error}")
             flow.test = self._compile_template(flow) if "^" in f"{flow.match}{flow.actions_text}" else never

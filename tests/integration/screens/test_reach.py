@@ -58,7 +58,7 @@ async def test_the_services_that_a_pod_reaches(running: Running) -> None:
         await driven.type("2/default/client")
         await driven.press("enter")
         await driven.choose("Services it can connect")
-        await driven.sees("web:80", "Allowed", "The Service has no ready")
+        await driven.sees("web:80", "Allowed", "The load balancer has no")
 
 
 @pytest.mark.slow

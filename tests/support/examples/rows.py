@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any
 
 from ko_tui.backend.network.gateways.rows import GatewayGone, NoGatewayAddress, RemoteGatewayGone
+from ko_tui.backend.network.invalid_matches import InvalidMatch
 from ko_tui.backend.network.policies.written_rows.by_hand import AllowingAcl, DroppingAcl, ManualPolicyRow
 from ko_tui.backend.network.policies.written_rows.differences import (
     AlteredRules,
@@ -201,6 +202,11 @@ EXAMPLES = [
         ),
     ),
     Example(OldRow, "vpc2", _route(external_ids=VENDOR)),
+    Example(
+        InvalidMatch,
+        "vpc2",
+        on_router("vpc2", POLICY, priority=9, match="ip4.dst = 10.0.0.1", action="allow"),
+    ),
     Example(ManualRow, "192.0.2.0/24", _route()),
     Example(OrphanRow, "gone", _insert("Logical_Switch", name="gone", external_ids=VENDOR)),
     Example(FormerRouter, "attach-net", _spec("Subnet", "attach-net", vpc="vpc2")),

@@ -114,7 +114,7 @@ def test_endpoints_that_a_service_has_lost_are_named(monkeypatch: pytest.MonkeyP
         (None, "NetworkPolicy prod/np1 no longer exists, but OVN still has its ACLs."),
         (
             {"ingress": [{"ports": [{"port": 80}]}]},
-            "Ingress rule 1 allows it, but OVN does not have that rule yet.",
+            "Ingress rule 1 allows it, but the logical flows drop it.",
         ),
     ],
 )
@@ -186,7 +186,7 @@ HTTP = {"port": 80}
         ([{"ports": [{"port": "http"}]}], ""),
         (
             [{}],
-            "Ingress rule 1 allows it, but OVN does not have that rule yet. Check the kube-ovn-controller log.",
+            "Ingress rule 1 allows it, but the logical flows drop it. See ko-tui status.",
         ),
     ],
 )
@@ -242,7 +242,7 @@ def test_a_security_group_that_allows_the_packet_is_not_applied() -> None:
         "portRangeMax": 90,
     }
     said = explain_security_groups([security_group(rule)], SERVER, "ingress")
-    assert said.startswith("SecurityGroup sg1 allows this ingress, but OVN does not apply the rule")
+    assert said.startswith("SecurityGroup sg1 allows this ingress, but the logical flows drop it")
     for other in ({"portRangeMin": 81}, {"remoteAddress": "10.17.0.0/16"}, {"protocol": "udp"}):
         said = explain_security_groups([security_group({**rule, **other})], SERVER, "ingress")
         assert said.startswith("SecurityGroup sg1 allows ingress only for")

@@ -188,6 +188,7 @@ def test_a_reply_that_is_routed_out_needs_no_snat(
 ) -> None:
     monkeypatch.setattr(exit_rules, "_external_router_port", lambda *_: ("router", "port"))
     monkeypatch.setattr(TracedPacket, "last_address", lambda *_: CLIENT.ips[0])
+    monkeypatch.setattr(exit_rules, "router_translations", lambda _: {})
     bindings = PortBindings({})
     bindings.networks["localnet.net"] = "provider"
     monkeypatch.setattr(exit_rules, "known_bindings", lambda _: bindings)

@@ -253,7 +253,7 @@ def test_the_packet_is_read_from_the_first_line():
         ("inport == @ovn.sg.web && ip", 3003, "blocked by the port's security groups"),
         ("outport == @ovn.sg.web && tcp", 3295, "blocked by security group web, rule with priority 5"),
         ("outport == @ovn.sg.web && tcp", 19474, "blocked by security group web, rule with priority 10"),
-        ("ip", 2000, "subnet ovn-default is private and does not allow this connection"),
+        ("ip", 2000, "blocked by the default drop ACL of subnet ovn-default"),
         ("ip4.src == 10.0.0.1", 2500, "denied by an ACL"),
     ],
 )  # fmt: skip

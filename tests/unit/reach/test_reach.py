@@ -59,14 +59,14 @@ def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(model: Cluster) -> None
     assert result.plan.source.key.startswith("default/multi@net1") and result.explained.arrives
 
 
-def test_a_missing_policy_for_the_pods_of_a_node_is_named(model: Cluster) -> None:
+def test_an_unused_policy_for_the_pods_of_a_node_is_named(model: Cluster) -> None:
     match = "ip4.src == $ovn.default.kube.ovn.worker_ip4"
     rows = model.rows("sb", "Logical_Flow", ("_uuid", "match")).value
     (policy,) = (str(row["_uuid"]) for row in rows if row["match"] == match)
     found = reached(changed_model(("sb", "Logical_Flow", policy, {"match": "0"})), "8.8.8.8 icmp")[
         "default/server"
     ]
-    assert (found.reached, found.key) == (False, "no_node_policy")
+    assert (found.reached, found.key) == (False, "unused_policy")
 
 
 def test_a_virtual_address_that_only_port_security_has_gets_no_policy_of_the_node() -> None:

@@ -62,7 +62,7 @@ def traced(session: Cluster, line: str) -> TraceResult:
         ("default/client svc/default/sticky tcp 80", ["Connect again", "sessionAffinity: None"]),
         ("default/web-0 8.8.8.8 icmp", ["find MAC_Binding 'ip=\"203.0.113.1\"' "]),
         ("node//kube-ovn-worker 9.9.9.9 icmp", ["In node/kube-ovn-worker: ip route get 9.9.9.9"]),
-        ("default/client 10.17.0.99 tcp 80", ["No port in OVN has 10.17.0.99"]),
+        ("default/client 10.17.0.99 tcp 80", ["OVN has no MAC address for 10.17.0.99"]),
         ("default/client 10.16.0.200 arp", ["goes to every port", "grep -w 10.16.0.200"]),
         ("default/client node//kube-ovn-worker2 tcp 10250", ["The node receives it on ovn0"]),
         ("default/client default/web-0 tcp 80 src-ip=10.16.0.99", ["own addresses only: 10.16.0.10, fd00:10:16::a"]),
@@ -208,7 +208,7 @@ def test_a_headline_without_a_packet_has_the_plain_reason() -> None:
         ("default/client vpc2/tenant-a icmp", "vpc2/tenant-a is in VPC vpc2, not in VPC ovn-cluster"),
         ("vpc2/tenant-a default/server tcp 22", "default/server is in VPC ovn-cluster, not in VPC vpc2"),
         ("default/client default/client icmp", "the packet stays in its kernel"),
-        ("default/client default/completed tcp 80", "has ended (Succeeded), so its port was deleted"),
+        ("default/client default/completed tcp 80", "has ended (Succeeded)"),
         (
             "default/client svc/default/web tcp 80 backend=10.16.0.13:8080",
             "Traced to endpoint 10.16.0.13:8080",
@@ -336,7 +336,7 @@ def test_a_load_balancer_that_rejects_is_no_acl() -> None:
     text = ending(
         "ingress", "net", "ls_in_lb", "ct.new && ip4.dst == 10.96.0.3 && tcp.dst == 80", 120, "reject { };"
     )
-    assert "the Service has no ready endpoint" in explain_trace(parse(text)).headline
+    assert "the load balancer has no active backend" in explain_trace(parse(text)).headline
     assert "by an ACL" in explain_trace(parse(text.replace("ls_in_lb", "ls_in_acl"))).headline
 
 

@@ -25,6 +25,7 @@ from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, cau
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
+from ko_tui.backend.network.invalid_matches import InvalidMatch
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
@@ -83,6 +84,8 @@ def _problem_on_path(
 
 
 def _can_lose_packets(problem: Problem) -> bool:
+    if isinstance(problem, InvalidMatch):  # a trace names it if it is the cause
+        return False
     if isinstance(problem, Difference):
         return problem.is_fault and problem.owner.kind != "ACL"  # an ACL explains only what it drops
     return problem.severity is not Severity.INFO and bool(problem.verdict or problem.brief)

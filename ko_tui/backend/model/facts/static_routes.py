@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.backend.model.facts.ports import SWITCH_PORTS, disabled_query
 from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.address_columns import is_route_hop
 from ko_tui.ovn.addresses import canonical_text, in_networks, is_plain_address, parse_network, parse_networks
 from ko_tui.ovn.explain.model import ExplainedStage
@@ -23,6 +24,7 @@ NODE_PRIORITY = 30000  # of the policies for the addresses of nodes
 POD_GATEWAY_PRIORITY = 29250  # of the policy for a pod with an EIP or its own gateway
 LEARNED_ROUTE_ID = "ic-learned-route"
 LINK_LOCAL = "fe80::/10"  # every port has an address in this network
+_MAIN_TABLE = "<main>"  # as ovn-nbctl prints it
 _ROUTE_COLUMNS = ("_uuid", "ip_prefix", "nexthop", "output_port", "bfd", "policy", "external_ids")
 _QUERIES = (
     RowQuery("nb", "Logical_Router", ("name", "ports", "static_routes", "policies")),
@@ -122,6 +124,13 @@ def _read_tables(cluster: Cluster) -> list[list[Row]]:
 def router_rows(cluster: Cluster) -> Sequence[Row]:
     """Return the routers with their ``name``, ``static_routes`` and ``policies``."""
     return _read_tables(cluster)[0]
+
+
+def policies_of(cluster: Cluster, router: str) -> Sequence[Row]:
+    """Return the policies of a router, with their ``_uuid``, ``match``, ``priority`` and ``nexthops``."""
+    routers, _, _, policies, *_ = _read_tables(cluster)
+    own = {uuid for row in routers if row["name"] == router for uuid in many(row["policies"])}
+    return [row for row in policies if row["_uuid"] in own]
 
 
 def unused_routes(cluster: Cluster) -> Sequence[UnusedRoute]:
@@ -224,12 +233,47 @@ def _unused_policies(router: _Router, policies: Iterable[Row]) -> Iterator[Unuse
             yield UnusedRoute(router.name, str(policy["match"]), hop, "policy", int(policy["priority"]))
 
 
-def why_route_unused(cluster: Cluster, router: str, address: str) -> str:
-    """Return why a route of a router to an address is not used; "" if it has no such route."""
-    for route in unused_routes(cluster):
-        if route.router == router and route.why != "policy" and route.matches(dst=address):
-            return route.text()
-    return ""
+def why_route_unused(cluster: Cluster, router: str, inport: str, **addresses: str) -> str:
+    """Return why a packet that found no route did not take one that the router has for it; "" if it has none.
+
+    ``inport`` is the router port by which it entered, or "" if unknown. ``addresses`` are its ``src`` and ``dst``.
+    """
+    for unused in unused_routes(cluster):
+        if unused.router == router and unused.why != "policy" and unused.matches(**addresses):
+            return unused.text()
+    routes = _routes_to(cluster, router, addresses["dst"])
+    if not routes or not inport:
+        return ""
+    ports = cluster.rows("nb", "Logical_Router_Port", ("name", "options"), max_age=MAX_AGE).value
+    options = next((port["options"] for port in ports if port["name"] == inport), None) or {}
+    used = options.get("route_table") or _MAIN_TABLE
+    by_table = {route.get("route_table") or _MAIN_TABLE: route for route in routes}
+    table = used if used in by_table else min(by_table)
+    values = {"prefix": by_table[table]["ip_prefix"], "hop": by_table[table]["nexthop"]}
+    if table == used:
+        return tr("Route {prefix} → {hop} exists, but the logical flows do not select it.", **values)
+    return tr(
+        "Route {prefix} → {hop} is in route table {table}, but port {port} uses route table {used}.",
+        table=table,
+        port=inport,
+        used=used,
+        **values,
+    )
+
+
+def _routes_to(cluster: Cluster, router: str, address: str) -> list[Row]:
+    """Return the routes of a router to an address, in all route tables, with all their columns."""
+    routers, _, routes, *_ = _read_tables(cluster)
+    own = {uuid for row in routers if row["name"] == router for uuid in many(row["static_routes"])}
+    uuids = {
+        row["_uuid"]
+        for row in routes
+        if row["_uuid"] in own
+        and "src-ip" not in many(row["policy"])
+        and in_networks(address, row["ip_prefix"])
+    }
+    rows = cluster.rows("nb", "Logical_Router_Static_Route", (), max_age=MAX_AGE).value if uuids else ()
+    return [row for row in rows if row["_uuid"] in uuids]
 
 
 def ignored_routes(

@@ -60,7 +60,8 @@ class DeadRoute(Problem, frozen=True):
     evidence = "{seen}"
     effect = N_("Packets take another route, or are dropped.")
     advice = N_(
-        "Correct its next hop: in OVN if it was added by hand, otherwise with kubectl edit vpc {name}"
+        "Correct its next hop, or connect the router to that network by a subnet, a peering or enableExternal: "
+        "kubectl edit vpc {name}"
     )
     prefix: str
     hop: str
@@ -98,7 +99,9 @@ class OwnHop(Problem, frozen=True):
     many = N_("{count} router policies have their router's own address as the next hop")
     evidence = N_("policy {match} → {hop}")
     effect = N_("The packets that match it are lost.")
-    advice = DeadRoute.advice
+    advice = N_(
+        "Correct its next hop: in OVN if it was added by hand, otherwise with kubectl edit vpc {name}"
+    )
     match: str
     hop: str
     priority: int

@@ -37,20 +37,39 @@ class NoGatewayNode(ObjectProblem, frozen=True):
         )  # a node that is not ready may still forward
 
 
+class UnknownGatewayNode(NoGatewayNode, frozen=True):
+    title = N_("The gatewayNode of subnet {name} is not a node of this cluster")
+
+
+class ActiveGatewayDown(NoGatewayNode, frozen=True):
+    title = N_("The active gateway node of subnet {name} is not ready")
+    many = N_("The active gateway nodes of {count} subnets are not ready")
+    brief = N_("the gateway node of its subnet is not ready")
+    evidence = "activateGateway: {gateways}"
+    advice = N_("kube-ovn-controller has not moved the gateway to another node. Check its log.")
+
+
 @SubnetGateway.check_kinds(Subnet)
 def check_gateway_nodes(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
     """Check that a centralized subnet has a gateway node that is ready."""
     if subnet.spec.gateway_type != "centralized" or not is_in_service(model, subnet):
         return
-    names = (
-        [subnet.status.activate_gateway]
-        if subnet.status.activate_gateway
-        else list(filter(None, subnet.gateway_nodes))
-    )
-    if not names and subnet.spec.gateway_node_selectors:
-        return  # which nodes are selected is not known
-    if not any((node := model.object(Node, name)) and node.is_ready for name in names):
+    listed = list(filter(None, subnet.gateway_nodes))
+    is_selected = not listed and subnet.spec.gateway_node_selectors  # which nodes these are is not known
+    active = "" if subnet.spec.enable_ecmp else subnet.status.activate_gateway
+    names = [active] if active else listed
+    if (is_selected and not active) or _is_any_ready(model, names):
+        return
+    if is_selected or _is_any_ready(model, listed):
+        yield ActiveGatewayDown(subject, active)
+    elif listed and not any(model.object(Node, name) for name in listed):
+        yield UnknownGatewayNode(subject, ", ".join(listed))
+    else:
         yield NoGatewayNode(subject, ", ".join(names) or tr("none"))
+
+
+def _is_any_ready(model: Model, nodes: list[str]) -> bool:
+    return any((node := model.object(Node, name)) and node.is_ready for name in nodes)
 
 
 def is_in_service(model: Model, subnet: Subnet) -> bool:

@@ -85,7 +85,7 @@ def _describe_other_peer(
 def _describe_not_applied(rule: Rule, direction: str) -> str:
     name = tr("Ingress") if direction == "ingress" else tr("Egress")
     return tr(
-        "{direction} rule {number} allows it, but OVN does not have that rule yet. Check the kube-ovn-controller log.",
+        "{direction} rule {number} allows it, but the logical flows drop it. See ko-tui status.",
         direction=name,
         number=rule.number,
     )
@@ -138,14 +138,13 @@ def explain_security_groups(
 ) -> str:
     """Return why the security groups of a port block a packet.
 
-    The text lists the traffic that they allow. If a rule allows this packet, it reports that OVN lacks the rule.
+    The text lists the traffic that they allow. If a rule allows this packet, it reports that the flows differ.
     ``mention_peer`` appends the packet's protocol, port and address.
     """
     names = ", ".join(group.item.name for group in groups)
     if any(_certainly_allows(group.rules(direction), peer) for group in groups):
         return tr(
-            "SecurityGroup {names} allows this {direction}, but OVN does not apply the rule to the port "
-            "yet. Check the kube-ovn-controller log.",
+            "SecurityGroup {names} allows this {direction}, but the logical flows drop it. See ko-tui status.",
             names=names,
             direction=direction,
         )

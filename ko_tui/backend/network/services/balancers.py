@@ -96,6 +96,27 @@ def absent_vips(model: Model, switch: str) -> Iterator[str]:
             yield from row["vips"]
 
 
+def balancers_with(model: Model, vip: str, protocol: str) -> list[WrittenVip]:
+    """Return the entries for ``ADDRESS:PORT`` in all load balancers."""
+    return _find(model, ServiceVip(protocol, vip, []))
+
+
+def unmapped_backends(model: Model, vip: str, written: WrittenVip) -> list[str]:
+    """Return the backends behind a health check that are not in ``ip_port_mappings``. ovn-northd omits them."""
+    row = model.row(BALANCER, written.uuid, ("health_check", "ip_port_mappings")) or {}
+    checks = (model.row("Load_Balancer_Health_Check", uuid) for uuid in row.get("health_check", ()))
+    if not any(check and check["vip"] == vip for check in checks):
+        return []
+    mapped = {address.strip("[]") for address in row["ip_port_mappings"]}
+    return sorted(
+        {
+            backend
+            for backend in written.backends.split(",")
+            if backend and split_port(backend)[0] not in mapped
+        }
+    )
+
+
 def _find(model: Model, entry: ServiceVip) -> list[WrittenVip]:
     address, port = split_port(entry.vip)
     vips = [entry.vip, *(f"{VARIABLE}{name}:{port}" for name in model.lookup(_VARIABLES, address))]

@@ -83,7 +83,9 @@ def _offline_endpoints(model: Model, subject: ObjectSubject, service: Endpoint) 
     monitors = [
         row
         for row in service_monitors(model)
-        if "offline" in many(row["status"]) and (str(row["ip"]), str(row["port"])) in current
+        if "offline" in many(row["status"])
+        and (str(row["ip"]), str(row["port"])) in current
+        and not _is_of_other_port(model, service, row)
     ]
     if not monitors:
         return ()
@@ -93,6 +95,17 @@ def _offline_endpoints(model: Model, subject: ObjectSubject, service: Endpoint) 
         if wait >= 1:
             return [NotYetOnline(subject, addresses, round(wait))]
     return [Offline(subject, addresses)]
+
+
+def _is_of_other_port(model: Model, service: Endpoint, monitor: Row) -> bool:
+    """Return whether a monitor is for another port with the address of an endpoint, as in another VPC."""
+    ports = {
+        mapping.partition(":")[0]
+        for row in northbound_rows(model, "Load_Balancer", "vips", "ip_port_mappings")
+        if (mapping := (row["ip_port_mappings"] or {}).get(monitor["ip"]))
+        and any(host_of(vip) in service.ips for vip in row["vips"] or ())
+    }
+    return bool(ports) and monitor["logical_port"] not in ports
 
 
 def seconds_to_pass(monitor: Row) -> int:

@@ -32,6 +32,7 @@ from ko_tui.backend.network.services.balancers import (
     absent_vips,
     balanced_vpcs,
     shared_balancers,
+    unmapped_backends,
     unserved_switches,
     written_vips,
 )
@@ -231,17 +232,12 @@ def _unmapped(
     if not service.rule_vips or not is_recorded(model.image_release):
         return
     pods = {backend.address for backend in backends_in(slices) if backend.pod and not backend.is_terminating}
-    for name, balancer, _, targets in written:
-        row = model.row(BALANCER, balancer, ("health_check", "ip_port_mappings")) or {}
-        checks = (model.row("Load_Balancer_Health_Check", uuid) for uuid in row.get("health_check", ()))
-        if not any(check and check["vip"] == entry.vip for check in checks):
-            continue
-        unmapped = pods - {address.strip("[]") for address in row["ip_port_mappings"]}
-        present = set(targets.split(",")).intersection(entry.targets)
-        if missing := sorted(target for target in present if host_of(target) in unmapped):
+    for item in written:
+        unmapped = unmapped_backends(model, entry.vip, item)
+        if missing := [target for target in unmapped if target in entry.targets and host_of(target) in pods]:
             vip = _title(entry.vip, entry.protocol)
             seen = tr("{vip} has no ip_port_mappings for {backends}", vip=vip, backends=_first(missing))
-            difference = _difference(service, entry, name, "some", "missing", seen)
+            difference = _difference(service, entry, item.name, "some", "missing", seen)
             yield replace(difference, column="ip_port_mappings", expected=",".join(missing))
 
 

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ko_tui.backend.access.cluster.label_selectors import format_selector
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.kinds.services import EndpointSlice, Service
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.services.backends import backends_in, slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.writers.service_backends import target_port
 from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import ip_field
 
 
 class NoReadyPods(NoEndpoints, frozen=True):
@@ -41,15 +46,50 @@ class NoSelector(NoReadyPods, frozen=True):
     )
 
 
+class NoReadyAddress(NoReadyPods, frozen=True):
+    title = N_("The EndpointSlices of {name} have no ready address")
+    advice = N_(
+        "It has no selector, so check what writes them: kubectl describe endpointslices -n {namespace}"
+    )
+
+
+class NoNamedPort(NoReadyPods, frozen=True):
+    title = N_("No ready pod of {name} has a container port with the name and protocol of its targetPort")
+    advice = N_(
+        "Correct targetPort, or name the port in the pods: kubectl describe pods -n {namespace} -l {selector}"
+    )
+
+
+class NoPodOfFamily(NoReadyPods, frozen=True):
+    title = N_("No ready pod of {name} has an address of its IP family")
+    advice = N_("Compare its ipFamilies with the pods: kubectl get pods -o wide -n {namespace} -l {selector}")
+
+
 def why_empty(model: Model, service: Service) -> Problem:
     """Return what the selector of a Service without a ready endpoint matches. Raises UnreadError."""
     labels = service.selector
     candidates = model.objects(Pod, service.namespace) if labels else ()
     pods = [pod for pod in candidates if labels.items() <= pod.labels.items()]
-    without_pods = NoSelectedPods if labels else NoSelector
-    variant = NoReadyPods if pods else without_pods
+    variant = _by_pods(service, pods) if labels else _by_slices(model, service)
     selector = format_selector({"matchLabels": labels})
     ready = sum(pod.is_ready for pod in pods)
     return variant(
         ObjectSubject.of(service), f"svc/{service.key}", service.namespace, selector, len(pods), ready
     )
+
+
+def _by_slices(model: Model, service: Service) -> type[NoReadyPods]:
+    slices = (item.raw for item in model.objects(EndpointSlice, service.namespace))
+    return NoReadyAddress if any(backends_in(slices_of(slices, service.name))) else NoSelector
+
+
+def _by_pods(service: Service, pods: Sequence[Pod]) -> type[NoReadyPods]:
+    ready = [pod for pod in pods if pod.is_ready]
+    if not ready:
+        return NoReadyPods if pods else NoSelectedPods
+    if service.ports and not any(target_port(pod, port) for pod in ready for port in service.ports):
+        return NoNamedPort
+    families = {ip_field(address) for pod in ready for address in pod.ips}
+    if families and service.cluster_ips and families.isdisjoint(map(ip_field, service.cluster_ips)):
+        return NoPodOfFamily
+    return NoReadyPods

@@ -61,7 +61,7 @@ def _is_foreign(item: KubeObject) -> bool:
 def _pod_backends(work: Reconciliation, service: Service, pod: Pod) -> Iterator[BalancerTarget]:
     """Yield a pod's own addresses, which for a host-network pod are those of its node. Other NICs do not count."""
     ready = pod.is_ready or bool(service.spec.publish_not_ready_addresses)
-    ports = {port.name: number for port in service.ports if (number := _target_port(pod, port))}
+    ports = {port.name: number for port in service.ports if (number := target_port(pod, port))}
     families = service.spec.ip_families or list(map(family_of, service.cluster_ips))
     nics = ovn_nics(pod)
     for address in pod.ips or filter(None, [pod.ip]):
@@ -75,7 +75,7 @@ def _pod_backends(work: Reconciliation, service: Service, pod: Pod) -> Iterator[
             )
 
 
-def _target_port(pod: Pod, port: ServicePort) -> int:
+def target_port(pod: Pod, port: ServicePort) -> int:
     """Return the port of a pod for a port of a Service; 0 if the pod has none with that name and protocol."""
     if isinstance(port.target_port, int):
         return port.target_port or port.port

@@ -24,13 +24,12 @@ from ko_tui.backend.access.source import NODES, NotFoundError
 from ko_tui.backend.model.facts.pod_labels import pod_labels
 from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
-from ko_tui.backend.model.facts.static_routes import why_route_unused
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, owner_of_address
-from ko_tui.backend.model.rows import address_set
+from ko_tui.backend.model.rows import address_set, northbound_rows
 from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
@@ -43,13 +42,16 @@ from ko_tui.backend.network.policies.explanations import (
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.policies.policy import Policy
 from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
+    acl_match,
     explain_policy_route,
     explain_private_subnet,
     explain_subnet_acl,
+    is_flow_of,
     subnet_acl_number,
 )
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop
+from ko_tui.backend.paths.diagnosis.unused_rows import unused_route
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import owner_label
@@ -59,7 +61,7 @@ from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
-from ko_tui.ovn.row_names import PolicyNames
+from ko_tui.ovn.row_names import PolicyNames, port_group_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
@@ -165,7 +167,7 @@ class _CauseSearch(Struct, frozen=True):
 
     def _unused_route(self) -> Finding | None:
         router = self.outcome.datapath
-        text = why_route_unused(self.cluster, router, self.trace.packet.ip_dst)
+        text = unused_route(self.trace, self.model)
         return _cause("unused_route", text, ObjectRef("Vpc", router)) if text else None
 
     def _refusing_rule(self, stage: Stage) -> Finding | None:
@@ -190,9 +192,9 @@ class _CauseSearch(Struct, frozen=True):
         """Return the policy, security group or subnet behind an ACL."""
         use = acl_use(stage)
         if use in ("acl_sg_deny_all", "acl_sg_rule"):
-            return self._security_groups(refused)
-        if use == "acl_private_subnet":
-            return self._private_subnet(refused)
+            return self._security_groups(stage, refused)
+        if use == "acl_private_subnet" and (private := self._private_subnet(refused)):
+            return private
         group = port_group(stage.match)
         if use == "acl_np_drop" and group is not None:
             names = known_names(self.cluster, self.trace.source, self.trace.destination)
@@ -201,26 +203,36 @@ class _CauseSearch(Struct, frozen=True):
                 return self._network_policy(policy, refused)
         return self._other_acl(stage, refused, is_of_switch=group is None)
 
-    def _security_groups(self, refused: Blocker) -> Finding | None:
+    def _security_groups(self, stage: Stage, refused: Blocker) -> Finding | None:
         pod = self.trace.destination if refused.direction == "ingress" else self.trace.source
         if not pod.lsp:  # a Service or a floating IP
             pod = endpoint_of_port(self.cluster, self.trace.egress_port) or pod
         groups = [ObjectRef("SecurityGroup", name) for name in pod.security_groups]
         if not groups:
             return None
+        _, deciding = port_group(stage.match) or ("", "")
+        for group in groups:
+            if port_group_of(group.kind, "", group.name) == deciding:
+                text = tr(
+                    "A rule of SecurityGroup {name} drops it: {match}.",
+                    name=group.name,
+                    match=acl_match(stage.match),
+                )
+                return _cause("security_group", text, group)
         policies = [_policy(self.cluster, group) for group in groups]
         text = explain_security_groups(
             policies, refused.peer, refused.direction, mention_peer=self._mentions_peer
         )
         return _cause("security_group", text, groups[0])
 
-    def _private_subnet(self, refused: Blocker) -> Finding:
-        subnet = ObjectRef("Subnet", self.outcome.datapath)
+    def _private_subnet(self, refused: Blocker) -> Finding | None:
+        reference = ObjectRef("Subnet", self.outcome.datapath)
+        subnet = Subnet(_get(self.cluster, reference))
+        if not subnet.spec.private:
+            return None
         target = refused.target if refused.direction == "ingress" else ""
-        text = explain_private_subnet(
-            Subnet(_get(self.cluster, subnet)), refused.peer, target, mention_peer=self._mentions_peer
-        )
-        return _cause("private_subnet", text, subnet)
+        text = explain_private_subnet(subnet, refused.peer, target, mention_peer=self._mentions_peer)
+        return _cause("private_subnet", text, reference)
 
     def _network_policy(self, policy: ObjectRef, refused: Blocker) -> Finding:
         direction = refused.direction
@@ -256,7 +268,7 @@ class _CauseSearch(Struct, frozen=True):
         """Return the ACL of a subnet, or the cluster-wide policy, by the northbound row behind a flow."""
         reference = ObjectRef("Subnet", self.outcome.datapath)
         row = flow_objects(self.cluster, [stage.uuid], required="ACL").get(stage.uuid) if stage.uuid else None
-        if row is None and stage.uuid:
+        if row is None and stage.uuid and not self._has_acl_for(stage):
             return _cause(
                 "acl_removed",
                 tr(
@@ -275,6 +287,11 @@ class _CauseSearch(Struct, frozen=True):
         if row is not None and not subnet_acl_number(subnet, stage):  # it was added by hand
             reference = replace(row, owner=None)
         return _cause("subnet_acl", explain_subnet_acl(subnet, stage), reference)
+
+    def _has_acl_for(self, stage: Stage) -> bool:
+        """Return whether an ACL gives this flow. Equal ACLs of several switches share a flow, which has no owner."""
+        acls = northbound_rows(self.model, "ACL", "priority", "match")
+        return any(is_flow_of(stage, acl["priority"], acl["match"]) for acl in acls)
 
     def _cluster_policy(self, row: ObjectRef, refused: Blocker) -> Finding | None:
         policy = kubernetes_owner(row)
@@ -345,7 +362,7 @@ class _CauseSearch(Struct, frozen=True):
                 "Route {prefix} on {router} leads to next hop {hop}.", prefix=prefix, hop=hop, router=router
             )
         if not is_misrouted and router_with_own_next_hop(self.trace, self.model):
-            return tr(
+            return unused_route(self.trace, self.model) or tr(
                 "Router {router} has no route to {address}.", router=router, address=self.trace.last_address()
             )
         if is_misrouted or self.trace.destination.kind not in ("address", "node"):

@@ -22,6 +22,8 @@ from ko_tui.backend.paths.diagnosis.next_steps import next_step, steps_by_flows
 from ko_tui.backend.paths.diagnosis.routing_subjects import routing_difference
 from ko_tui.backend.paths.diagnosis.rules import decide
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.paths.diagnosis.unused_balancers import balancer_cause
+from ko_tui.backend.paths.diagnosis.unused_rows import invalid_rule_notes
 from ko_tui.i18n import N_, join
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
@@ -41,7 +43,7 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
     with noting_unread(unread, N_("Deciding rule")):
         cause = find_cause(trace, model) if decision.is_by_flows else None
     with noting_unread(unread, "Logical_Router_Static_Route"):
-        route_notes = _unused_route_notes(trace, model, cause)
+        route_notes = _unused_row_notes(trace, model, decision, cause)
     with noting_unread(unread, N_("The policies of the pods")):
         drift = policy_difference(trace, model)
     with noting_unread(unread, N_("Kube-OVN objects")):
@@ -49,7 +51,9 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
     steps = _next_steps(trace, model, decision)
     if difference is None:
         with noting_unread(unread, N_("Kube-OVN objects")):
+            cause = cause or balancer_cause(trace, model, decision)
             cause, steps = _with_field(field_to_change(trace, model, decision, cause), cause, steps)
+    steps += (NextStep(item.key, item.next_step) for item in (cause, *route_notes) if item and item.next_step)
     if drift is not None:
         steps = [NextStep(drift.key, drift.next_step), *steps]
     if drift is not None and decision.is_by_flows and not decision.arrives:
@@ -58,8 +62,7 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
     elif cause is not None and cause.cause is not None:
         steps = _with_object_step(steps, trace, cause.cause, fix_args)
     if difference is not None:
-        others = (step for step in steps if step.key != "other_vpc")  # the VPCs have a peering already
-        steps = [NextStep(difference.key, difference.next_step), *others]
+        steps = [NextStep(difference.key, difference.next_step), *steps]
     findings = (
         *filter(None, [difference, drift]),
         *route_notes,
@@ -91,12 +94,16 @@ def with_cluster_options(step: NextStep, model: Model) -> NextStep:
     return NextStep(step.key, add_options(step.text))
 
 
-def _unused_route_notes(trace: TracedPacket, model: Model, cause: Finding | None) -> list[Finding]:
-    """Return a note for each route or policy that would apply to the packet, but that ovn-northd leaves out."""
+def _unused_row_notes(
+    trace: TracedPacket, model: Model, decision: Diagnosis, cause: Finding | None
+) -> list[Finding]:
+    """Return a note for each route, policy or ACL that would apply to the packet, but that OVN leaves out."""
     packet = trace.packet
     routes = ignored_routes(model.cluster, trace.flows.stages, src=packet.ip_src, dst=packet.ip_dst)
     notes = [warning_note(_problem_key(route), route.text()) for route in routes]
-    return [note for note in notes if cause is None or note.title != cause.title]
+    notes += invalid_rule_notes(trace, model)
+    stated = f"{decision.of_packet.title} {cause.title if cause else ''}"
+    return [note for note in notes if note.title not in stated]
 
 
 def _problem_key(route: UnusedRoute) -> str:

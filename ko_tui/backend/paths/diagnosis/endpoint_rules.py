@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.diagnosis.deciding_route import is_specific_route
 from ko_tui.backend.paths.diagnosis.model import TO_ITSELF
-from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, chosen_hop
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import parse_networks
+from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.verdict import Verdict
 
@@ -18,7 +24,7 @@ _DHCP_PORTS = ((68, 67), (546, 547))  # client and server, for IPv4 and IPv6
 
 
 def ended_pod(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report a destination pod that has ended, and whose port was deleted."""
+    """Report a destination pod that has ended."""
     return check_pod_runs(trace.destination)
 
 
@@ -29,37 +35,80 @@ def check_pod_runs(pod: Endpoint) -> Finding | None:
     return verdict_finding(
         "ended",
         Verdict.DROPPED,
-        tr("{end} has ended ({phase}), so its port was deleted.", end=pod.key, phase=pod.phase),
+        tr("{end} has ended ({phase}).", end=pod.key, phase=pod.phase),
     )
 
 
 def other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report a destination in another VPC that the packet never enters."""
+    """Report a destination in another VPC, to which neither a peering, a route nor a physical network leads."""
+    if not _misses_vpc(trace) or _has_way_out(trace, model):
+        return None
     source = trace.source
     destination = trace.destination
-    if not trace.is_direct_request or not destination.lsp or destination.lsp in trace.outputs:
-        return None
-    if not source.vpc or destination.vpc in ("", source.vpc):
-        return None
-    is_filtered = trace.reason in ("acl", "policy")  # the VPCs may well be peered
-    if is_filtered or not trace.datapaths.isdisjoint((destination.vpc, destination.switch)):
-        return None
-    advice = (
-        tr("These overlap and cannot be peered: use a NAT gateway.")
-        if _overlap(source, destination)
-        else tr("Connect them by VPC peering, or use a NAT gateway.")
+    peerings = read_or(None, _peerings, trace, model)
+    if peerings:
+        return _one_way_peering(peerings, model)
+    if peerings is None:
+        advice = tr("Their peerings were not checked.")
+    elif _overlap(source, destination):
+        advice = tr("These overlap and cannot be peered: use a NAT gateway.")
+    else:
+        advice = tr("Connect them by VPC peering, or use a NAT gateway.")
+    title = tr(
+        "{end} is in VPC {vpc}, not in VPC {here}.", end=destination.key, vpc=destination.vpc, here=source.vpc
     )
     return verdict_finding(
-        "other_vpc",
-        Verdict.DROPPED,
-        tr(
-            "{end} is in VPC {vpc}, not in VPC {here}.",
-            end=destination.key,
-            vpc=destination.vpc,
-            here=source.vpc,
-        ),
-        tr("VPCs are separate networks. {connect}", connect=advice),
+        "other_vpc", Verdict.DROPPED, title, tr("VPCs are separate networks. {connect}", connect=advice)
     )
+
+
+def _misses_vpc(trace: TracedPacket) -> bool:
+    """Return whether a request never enters the VPC of its destination, although no rule drops it."""
+    destination = trace.destination
+    if not trace.is_direct_request or not destination.lsp or destination.lsp in trace.outputs:
+        return False
+    if not trace.source.vpc or destination.vpc in ("", trace.source.vpc):
+        return False
+    is_filtered = trace.reason in ("acl", "policy")
+    return not is_filtered and trace.datapaths.isdisjoint((destination.vpc, destination.switch))
+
+
+def _has_way_out(trace: TracedPacket, model: Model) -> bool:
+    """Return whether a packet has a static route of its own, or is on its way to the physical network of its end."""
+    if any(is_specific_route(step.stage) and chosen_hop(step.stage) for step in trace.flows.stages):
+        return True
+    if not is_on_physical_network(trace, model, trace.destination):
+        return False
+    networks = known_bindings(model).networks
+    return bool(trace.outputs and trace.last_route) or any(
+        port in networks for _, port, _ in trace.flows.trace.passed
+    )
+
+
+def is_on_physical_network(trace: TracedPacket, model: Model, end: Endpoint) -> bool:
+    """Return whether a packet is for an address of ``end`` that hosts outside of OVN can reach."""
+    if end.kind == "node" or end.host_network:
+        return not in_networks(trace.packet.ip_dst, end.cidr)
+    return bool(end.vlan or known_bindings(model).localnet_of(end.lsp))
+
+
+def _peerings(trace: TracedPacket, model: Model) -> set[tuple[str, str]]:
+    """Return the Vpc and the remote one of each peering between the destination's and one on the path."""
+    target = trace.destination.vpc
+    passed = {trace.source.vpc, *trace.datapaths}
+    pairs = (
+        (vpc.name, peering.remote_vpc) for vpc in model.objects(Vpc) for peering in vpc.spec.vpc_peerings
+    )
+    return {pair for pair in pairs if target in pair and not passed.isdisjoint(pair)}
+
+
+def _one_way_peering(peerings: set[tuple[str, str]], model: Model) -> Finding | None:
+    if any((remote, own) in peerings for own, remote in peerings):
+        return None
+    from ko_tui.backend.network.subnets.vpcs import OneWayPeering  # most traces need no checks of objects
+
+    own, remote = min(peerings)
+    return path_finding(OneWayPeering(ObjectAudit.named(Vpc, own), remote), Verdict.DROPPED, model.namespace)
 
 
 def _overlap(source: Endpoint, destination: Endpoint) -> bool:
@@ -75,15 +124,25 @@ def other_port(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if is_address(trace.requested):  # any port with that address is the right one
         return None
-    return verdict_finding(
-        "other_port",
-        Verdict.DROPPED,
-        tr(
+    if trace.last_route and _misses_vpc(trace) and is_on_physical_network(trace, model, destination):
+        return None  # that port is the gateway of the VPC
+    address = trace.packet.ip_dst
+    if receiver_has_address(trace, model, address):
+        title = tr(
             "Another port has {address} here, so the packet does not reach {end}.",
             end=destination.key,
-            address=trace.packet.ip_dst,
-        ),
-    )
+            address=address,
+        )
+    else:
+        title = tr(
+            "OVN delivers it to {port}, not to {end}.", port=", ".join(trace.outputs), end=destination.key
+        )
+    return verdict_finding("other_port", Verdict.DROPPED, title)
+
+
+def receiver_has_address(trace: TracedPacket, model: Model, address: str) -> bool:
+    """Return whether a port that gets the packet is known to have an address."""
+    return any(port in known_bindings(model).owners(port, address) for port in trace.outputs)
 
 
 def misses_destination(trace: TracedPacket) -> bool:

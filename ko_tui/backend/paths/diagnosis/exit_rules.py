@@ -8,13 +8,15 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.facts.nat import router_translations
 from ko_tui.backend.model.facts.ports import known_bindings, known_receiver
 from ko_tui.backend.model.facts.static_routes import NODE_PRIORITY
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.paths.diagnosis.endpoint_rules import misses_destination
+from ko_tui.backend.paths.diagnosis.deciding_route import diversion, rerouting_policy
+from ko_tui.backend.paths.diagnosis.endpoint_rules import is_on_physical_network, misses_destination
 from ko_tui.backend.paths.diagnosis.node_rules import too_many_recirculations
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
@@ -22,17 +24,8 @@ from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.util.regex import regex
 
 BEHIND_NODES = "behind_nodes"
-_REROUTES = regex(r"reg0 = [\da-f]*[.:]|\bselect\(")
-
-
-def rerouting_policy(trace: TracedPacket, router: str) -> Stage | None:
-    """Return the stage in which a policy of a router gives the packet its next hop."""
-    stages = (step.stage for step in trace.flows.stages if step.datapath == router)
-    policies = (stage for stage in stages if stage.name == "lr_in_policy")
-    return next((stage for stage in policies if any(map(_REROUTES.search, stage.actions))), None)
 
 
 def no_gateway_node(trace: TracedPacket, model: Model) -> Finding | None:
@@ -76,7 +69,7 @@ def _rerouted_out(verdict: Verdict | None, router: str, policy: Stage) -> Findin
             match=policy.match,
         ),
         tr(
-            "Exclude pod and node addresses from the match of that route (spec.policyRoutes of the Vpc). List"
+            "Exclude pod and node addresses from the match of that route. List"
             " the routes: ko-tui nbctl lr-policy-list {router}",
             router=router,
         ),
@@ -112,6 +105,27 @@ def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
                 address=packet.ip_dst,
             ),
         )
+    return _without_snat(trace, model, router, port)
+
+
+def _without_snat(trace: TracedPacket, model: Model, router: str, port: str) -> Finding:
+    """Return that a router has no NAT rule for the source of a packet, or does not apply the one that it has."""
+    packet = trace.packet
+    for rule in router_translations(model).get(router, ()):
+        if in_networks(packet.ip_src, rule.logical):
+            title = tr(
+                "Leaves OVN for {address} with the pod's own address: router {router} does not apply its NAT rule "
+                "{logical} → {external} at port {port}.",
+                address=packet.ip_dst,
+                router=router,
+                logical=rule.logical,
+                external=rule.external,
+                port=port,
+            )
+            advice = tr(
+                "Compare the rule with the networks of that port: ko-tui nbctl show {router}", router=router
+            )
+            return verdict_finding("unused_nat", Verdict.LEFT, title, advice)
     return verdict_finding(
         "own_address",
         Verdict.LEFT,
@@ -184,7 +198,7 @@ def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if trace.needs_load_balancer:
         return _service_request_leaves(trace)
-    finding = _direct_request_leaves(trace) if misses_destination(trace) else None
+    finding = _direct_request_leaves(trace, model) if misses_destination(trace) else None
     if finding is None or finding.key != "leaves" or not read_or(False, is_up_to_nat_outgoing, trace, model):
         return finding
     nat_outgoing = has_nat_outgoing(model, trace.source.switch)
@@ -233,10 +247,10 @@ def _service_request_leaves(trace: TracedPacket) -> Finding | None:
     return None
 
 
-def _direct_request_leaves(trace: TracedPacket) -> Finding | None:
+def _direct_request_leaves(trace: TracedPacket, model: Model) -> Finding | None:
     destination = trace.destination
     if destination.kind in WORKLOAD_KINDS and destination.lsp:
-        return _leaves_by_node(trace) if trace.goes_to_nodes else _leaves_by_underlay(trace)
+        return _leaves_by_node(trace, model) if trace.goes_to_nodes else _leaves_by_underlay(trace)
     if trace.is_to_node and f"node-{destination.node}" in trace.outputs:
         return None
     if trace.is_to_node and trace.goes_to_physical_network:
@@ -244,7 +258,13 @@ def _direct_request_leaves(trace: TracedPacket) -> Finding | None:
     return _leaves_for_address(trace)
 
 
-def _leaves_by_node(trace: TracedPacket) -> Finding:
+def _leaves_by_node(trace: TracedPacket, model: Model) -> Finding | None:
+    end = trace.destination
+    subnet = read_or(None, model.object, Subnet, end.switch)
+    if not is_on_physical_network(trace, model, end) or (
+        subnet and subnet.is_routed and end.vpc == trace.source.vpc
+    ):
+        return diversion(trace, model, end, trace.outputs[0], Verdict.LEFT) or _leaves_for_address(trace)
     return verdict_finding(
         "leaves_by_node",
         Verdict.LEFT,

@@ -37,7 +37,7 @@ def field_to_change(
     if model.cluster.is_past:
         return None
     if key == "not_balanced" and decision.verdict is Verdict.DROPPED:
-        return _missing_balancer(trace, model)
+        return None if cause else _missing_balancer(trace, model)
     if key == "no_route" or (decision.is_by_flows and takes_fallback_route(trace, model)):
         return _missing_route(trace, model)
     step = _deciding_stage(trace, key, cause.key if cause else "")

@@ -146,8 +146,7 @@ def receiver_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
     ):
         return None
     title = tr(
-        "Arrives via attachment NIC {port}, but the pod probably replies through its primary interface, "
-        "whose port security drops the reply.",
+        "Arrives via attachment NIC {port}, but the pod probably replies through its primary interface.",
         port=delivery.port,
     )
     advice = _route_advice(_receiver_name(trace, delivery.port), trace.packet.ip_src)

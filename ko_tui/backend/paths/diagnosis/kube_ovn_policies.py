@@ -23,7 +23,14 @@ def explain_private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, ment
     """
     cidr = subnet.spec.cidr_block
     allowed = ", ".join([cidr, *subnet.spec.allow_subnets])
-    if target and in_networks(peer.address, cidr) and not in_networks(target, cidr):
+    is_leaving = bool(target) and in_networks(peer.address, cidr) and not in_networks(target, cidr)
+    if in_networks(target if is_leaving else peer.address, allowed.replace(" ", "")):
+        return tr(
+            "Subnet {name} is private. Its spec allows {allowed}, but its ACLs drop this packet.",
+            name=subnet.name,
+            allowed=allowed,
+        )
+    if is_leaving:
         return tr(
             "Subnet {name} is private: its pods can connect only to {allowed}.",
             name=subnet.name,
@@ -35,10 +42,18 @@ def explain_private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, ment
 
 def subnet_acl_number(subnet: Subnet, stage: Stage) -> int:
     """Return which entry of a Subnet's ``acls`` a flow is made from, counted from 1; 0 if only OVN has that ACL."""
-    for number, acl in enumerate(subnet.spec.acls, 1):
-        if stage.priority == acl.priority + ACL_OFFSET and acl.match and acl.match in stage.match:
-            return number
-    return 0
+    lengths = {
+        number: len(acl.match)
+        for number, acl in enumerate(subnet.spec.acls, 1)
+        if acl.action in ("drop", "reject") and is_flow_of(stage, acl.priority, acl.match)
+    }
+    return max(lengths, key=lambda number: lengths[number], default=0)
+
+
+def is_flow_of(stage: Stage, priority: int, match: str) -> bool:
+    """Return whether a flow has the priority of an ACL, and ends with its match."""
+    is_in_flow = bool(match) and stage.match.rstrip(") \n").endswith(match.rstrip(") \n"))
+    return stage.priority == priority + ACL_OFFSET and is_in_flow
 
 
 def explain_subnet_acl(subnet: Subnet, stage: Stage) -> str:
@@ -68,7 +83,7 @@ def acl_match(match: str) -> str:
 def explain_policy_route(vpc: Vpc, stage: Stage) -> str:
     """Return which router policy drops the packet: an entry of the Vpc's ``policyRoutes``, or one that only OVN has."""
     for number, route in enumerate(vpc.spec.policy_routes, 1):
-        if route.match == stage.match:
+        if (route.priority, route.match, route.action) == (stage.priority, stage.match, "drop"):
             return tr(
                 "Policy route {number} of Vpc {name} drops it: {match}.",
                 number=number,

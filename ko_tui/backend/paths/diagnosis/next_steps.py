@@ -6,7 +6,9 @@ import shlex
 from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.endpoint_rules import NEIGHBOUR_REQUESTS
 from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
 from ko_tui.backend.paths.diagnosis.model import NextStep
@@ -41,7 +43,7 @@ def steps_by_flows(trace: TracedPacket, names: ObjectNames, model: Model) -> Ite
     if outcome.verdict is Verdict.DELIVERED:
         yield from _after_delivery(trace, outcome, names, model)
     elif outcome.verdict is Verdict.DROPPED:
-        yield from _after_drop(trace, outcome, names)
+        yield from _after_drop(trace, outcome, names, model)
     elif trace.unresolved_hop:
         yield _while_resolving(trace, model)
 
@@ -98,7 +100,9 @@ def _while_resolving(trace: TracedPacket, model: Model) -> NextStep:
     return next_step("unowned_address", target=trace.unresolved_hop)  # only a logical port could reply
 
 
-def _after_drop(trace: TracedPacket, outcome: Outcome, names: ObjectNames) -> Iterator[NextStep]:
+def _after_drop(
+    trace: TracedPacket, outcome: Outcome, names: ObjectNames, model: Model
+) -> Iterator[NextStep]:
     destination = trace.destination
     endpoint = destination if outcome.pipeline == "egress" else trace.source
     datapath = outcome.datapath
@@ -108,7 +112,7 @@ def _after_drop(trace: TracedPacket, outcome: Outcome, names: ObjectNames) -> It
         case "port_security" if endpoint.ips:
             yield from _for_port_security(trace, outcome, endpoint)
         case "acl" | "acl_default" | "reject":
-            yield _for_acl(endpoint, outcome, names)
+            yield _for_acl(endpoint, outcome, names, model)
             yield next_step("why_not")
         case "no_route" | "route":
             yield next_step("route", target=trace.packet.ip_dst, router=datapath)
@@ -137,7 +141,7 @@ def _for_port_security(trace: TracedPacket, outcome: Outcome, endpoint: Endpoint
         yield next_step("port_vips", annotation=f"{endpoint.provider}.kubernetes.io/port_vips")
 
 
-def _for_acl(endpoint: Endpoint, outcome: Outcome, names: ObjectNames) -> NextStep:
+def _for_acl(endpoint: Endpoint, outcome: Outcome, names: ObjectNames, model: Model) -> NextStep:
     """Return the step for an ACL, by what Kube-OVN uses its priority for (kube-ovn pkg/util/const.go)."""
     stage = outcome.decided
     if stage is not None:
@@ -146,7 +150,10 @@ def _for_acl(endpoint: Endpoint, outcome: Outcome, names: ObjectNames) -> NextSt
             return _for_network_policy(endpoint, stage.match, names)
         if use in ("acl_sg_deny_all", "acl_sg_rule") and "@ovn.sg." in stage.match:
             return _for_security_groups(endpoint)
-        if use == "acl_private_subnet":
+        subnet = (
+            read_or(None, model.object, Subnet, outcome.datapath) if use == "acl_private_subnet" else None
+        )
+        if subnet and subnet.spec.private:
             return next_step("private_subnet", subnet=outcome.datapath)
     return next_step("acl", switch=outcome.datapath)
 

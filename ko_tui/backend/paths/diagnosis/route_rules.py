@@ -7,19 +7,25 @@ import re
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.static_routes import ignored_routes
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import address_set
-from ko_tui.backend.model.unread import read_if_available, read_or
-from ko_tui.backend.paths.diagnosis.endpoint_rules import other_port, other_vpc
-from ko_tui.backend.paths.diagnosis.exit_rules import is_up_to_nat_outgoing, leaves_ovn, rerouting_policy
+from ko_tui.backend.model.unread import read_if_available
+from ko_tui.backend.paths.diagnosis.deciding_route import diversion, rerouting_policy
+from ko_tui.backend.paths.diagnosis.endpoint_rules import (
+    is_on_physical_network,
+    misses_destination,
+    other_port,
+    other_vpc,
+)
+from ko_tui.backend.paths.diagnosis.exit_rules import is_up_to_nat_outgoing, leaves_ovn
 from ko_tui.backend.paths.diagnosis.kernel_rules import may_leave_by_other_nic
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
-from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.backend.paths.diagnosis.unused_rows import invalid_reroute, unused_policy, unused_route
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
@@ -142,45 +148,32 @@ def learned_route(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def diverted_request(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report the route by which a request misses a pod of its own VPC, or of a peered one."""
-    finding = diverting_route(trace, model, trace.destination)
-    if finding is None or not other_port(trace, model):
+    """Report the route by which a request misses a pod of its own VPC, or of a connected one."""
+    if not misses_destination(trace) or other_vpc(trace, model):
         return None
-    return None if other_vpc(trace, model) and not are_peers(trace, model) else finding
+    # A node sends a packet for the default VPC back into OVN.
+    ends_at_node = trace.goes_to_nodes and trace.destination.vpc not in ("", model.flags.cluster_router)
+    return (
+        diverting_route(trace, model, trace.destination) if ends_at_node or other_port(trace, model) else None
+    )
 
 
 def diverting_route(trace: TracedPacket, model: Model, end: Endpoint) -> Finding | None:
-    """Return the route or policy whose next hop is another pod than ``end``, which the packet is for."""
-    route = trace.last_route
-    if route is None or not end.lsp or trace.last_address() not in end.ips or trace.goes_to_nodes:
-        return None
+    """Return the route or policy whose next hop is a node or another pod than ``end``, which the packet is for."""
     port = next(iter(trace.outputs), trace.egress_port if trace.reason == "port_security" else "")
-    if port == end.lsp or port not in known_bindings(model).owners(port, trace.last_hop):
+    if end.lsp in ("", port) or trace.last_address() not in end.ips:
         return None
-    router = route.datapath
-    title = tr(
-        "Route {match} → {hop} on {router} sends it to {port}, not to {end}.",
-        match=re.sub(r"^reg7 == \d+ && ", "", route.stage.match),
-        hop=trace.last_hop,
-        router=router,
-        port=port,
-        end=end.display_key,
-    )
-    advice = tr(
-        "Unless that pod forwards it, narrow the route, or add one to {address} that outranks it: kubectl edit vpc "
-        "{router}",
-        address=trace.last_address(),
-        router=router,
-    )
-    return verdict_finding("diverted", Verdict.DROPPED, title, advice)
+    if trace.goes_to_nodes:
+        is_diverted = end.kind in WORKLOAD_KINDS and not is_on_physical_network(trace, model, end)
+    else:
+        is_diverted = port in known_bindings(model).owners(port, trace.last_hop)
+    return diversion(trace, model, end, port, Verdict.DROPPED) if is_diverted else None
 
 
-def are_peers(trace: TracedPacket, model: Model) -> bool:
-    """Return whether the sender's Vpc has a peering with the receiver's."""
-    vpcs = (vpc for vpc in read_or((), model.objects, Vpc) if vpc.name == trace.source.vpc)
-    return any(
-        peering.remote_vpc == trace.destination.vpc for vpc in vpcs for peering in vpc.spec.vpc_peerings
-    )
+def invalid_policy(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet that ends at its own router because OVN cannot parse the policy that reroutes it."""
+    router = _looping_router(trace, model)
+    return invalid_reroute(trace, model, router) if router else None
 
 
 def _looping_router(trace: TracedPacket, model: Model) -> str:
@@ -194,7 +187,11 @@ def no_route_in_vpc(trace: TracedPacket, model: Model) -> Finding | None:
     router = _looping_router(trace, model)
     if not router or not takes_fallback_route(trace, model):
         return None
-    title = tr("Vpc {router} has no route to {address}.", router=router, address=trace.last_address())
+    values = {"router": router, "address": trace.last_address()}
+    if why := unused_route(trace, model):
+        title = tr("Vpc {router} has no usable route to {address}. {why}", why=why, **values)
+    else:
+        title = tr("Vpc {router} has no route to {address}.", **values)
     return verdict_finding("no_route", Verdict.DROPPED, title)
 
 
@@ -221,7 +218,9 @@ def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
     source = trace.source
     packet = trace.packet
     group = f"{source.switch}.{source.node}".replace("-", ".")
-    members = None if _matches_policy(trace, router) else address_set(model, f"{group}_ip{packet.family}")
+    name = f"{group}_ip{packet.family}"
+    uses_group = not _matches_policy(trace, router) and not _is_centralized(model, source.switch)
+    members = address_set(model, name) if uses_group else None
     if members is None:
         hop = trace.unresolved_hop
         advice = text_for("next.own_hop", ip=hop, target=packet.ip_dst, router=router)
@@ -235,23 +234,33 @@ def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
             ),
             advice,
         )
-    if packet.ip_src in members:
-        return verdict_finding(
-            "no_node_policy",
-            Verdict.DROPPED,
-            tr(
-                "Router {router} has no policy that sends packets of {end} to {node}.",
-                router=router,
-                end=source.key,
-                node=source.node,
-            ),
-            tr(
-                "kube-ovn-controller creates this policy: check its log. List them: ko-tui nbctl "
-                "lr-policy-list {router}",
-                router=router,
-            ),
-        )
-    return _why_not_in_group(trace, model, router, group)
+    is_member = packet.ip_src in members
+    if why := unused_policy(model, router, f"${name}" if is_member else packet.ip_src):
+        return verdict_finding("unused_policy", Verdict.DROPPED, why, tr("See ko-tui status."))
+    return _no_node_policy(source, router) if is_member else _why_not_in_group(trace, model, router, group)
+
+
+def _is_centralized(model: Model, name: str) -> bool:
+    subnet = read_if_available(None, model.object, Subnet, name)
+    return subnet is not None and subnet.spec.gateway_type == "centralized"
+
+
+def _no_node_policy(source: Endpoint, router: str) -> Finding:
+    return verdict_finding(
+        "no_node_policy",
+        Verdict.DROPPED,
+        tr(
+            "Router {router} has no policy that sends packets of {end} to {node}.",
+            router=router,
+            end=source.key,
+            node=source.node,
+        ),
+        tr(
+            "kube-ovn-controller creates this policy: check its log. List them: ko-tui nbctl "
+            "lr-policy-list {router}",
+            router=router,
+        ),
+    )
 
 
 def _matches_policy(trace: TracedPacket, router: str) -> bool:
@@ -301,8 +310,8 @@ def _why_not_in_group(trace: TracedPacket, model: Model, router: str, group: str
         "not_in_group",
         Verdict.DROPPED,
         tr(
-            "{end} is missing from port group {group}, so no policy of router {router} sends its packets to "
-            "{node}.",
+            "The address of {end} is missing from port group {group}, so no policy of router {router} sends its "
+            "packets to {node}.",
             end=source.key,
             group=group,
             router=router,

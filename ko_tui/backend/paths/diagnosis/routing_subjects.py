@@ -19,14 +19,13 @@ from ko_tui.backend.model.path import Routing
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from ko_tui.backend.paths.diagnosis.route_rules import are_peers
 from ko_tui.backend.paths.diagnosis.service_rules import has_other_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 
-_EXPLAINED = frozenset({"acl", NoEndpoints.key, "ended", "not_served", "to_itself"})
+_EXPLAINED = frozenset({"acl", NoEndpoints.key, "ended", "not_served", "other_vpc", "to_itself"})
 """The reasons for a loss that no row of a switch or router can be behind."""
 _CAUSES_FIRST = {"Vpc": -3, "Subnet": -2, "Node": -1}
 
@@ -34,8 +33,6 @@ _CAUSES_FIRST = {"Vpc": -3, "Subnet": -2, "Node": -1}
 def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -> Finding | None:
     """Return the first difference that changes the way of a packet, as a warning with one line of text; or None."""
     if model.cluster.is_past or decision.of_packet.key in _EXPLAINED or not trace.flows.stages:
-        return None
-    if decision.of_packet.key == "other_vpc" and not are_peers(trace, model):
         return None
     routing = _routing(trace, decision)
     suspects = list(_suspects(trace, model, routing))

@@ -115,6 +115,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     kernel_rules.sender_selects_nic,
     kernel_rules.receiver_selects_nic,
     route_rules.router_problem,
+    route_rules.invalid_policy,
     route_rules.no_route_in_vpc,
     route_rules.router_is_next_hop,
     service_rules.first_connection_lost,

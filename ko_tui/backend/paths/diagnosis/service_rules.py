@@ -8,6 +8,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.model.facts.controller import service_ranges
 from ko_tui.backend.model.facts.nodes import device_to, in_userspace
+from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.services import host_of, load_balancer_backends
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import path_finding
@@ -74,8 +75,13 @@ def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Finding | No
     lr_out_undnat).
     """
     address = trace.packet.ip_dst
-    stages = (step.stage for step in trace.flows.stages if step.stage.name == "lr_in_defrag")
-    if trace.source.kind not in WORKLOAD_KINDS or not any(address in stage.match.split() for stage in stages):
+    steps = (step for step in trace.flows.stages if step.stage.name == "lr_in_defrag")
+    entry = next((step.block for step in steps if address in step.stage.match.split()), None)
+    if trace.source.kind not in WORKLOAD_KINDS or entry is None:
+        return None
+    if (
+        f"cr-{entry.inport}" in known_bindings(model).ports
+    ):  # a pod of an underlay or of another VPC is outside
         return None
     verdict = Verdict.UNKNOWN if _node_may_forward(trace, model) else Verdict.DROPPED
     vip = (address, str(trace.packet.dst_port))
@@ -157,7 +163,7 @@ def without_endpoints(trace: TracedPacket, model: Model) -> Finding | None:
     """
     service = trace.destination
     is_untranslated = trace.misses_load_balancer and trace.last_address() == trace.packet.ip_dst
-    port = _served_port(trace) if is_untranslated else None
+    port = served_port(trace) if is_untranslated else None
     if port is None or not lacks_ready_endpoint(model.cluster, service, port.name, trace.packet.family):
         return None
     return no_endpoint_finding(service)
@@ -166,7 +172,7 @@ def without_endpoints(trace: TracedPacket, model: Model) -> Finding | None:
 def has_other_endpoints(trace: TracedPacket, model: Model) -> bool:
     """Return whether a Service has more or fewer ready endpoints than the load balancer on the path has backends."""
     backends = load_balancer_backends(trace.flows.trace)
-    port = _served_port(trace)
+    port = served_port(trace)
     if not backends or port is None:
         return False
     ready = ready_endpoints(model.cluster, trace.destination, port.name, trace.packet.family)
@@ -293,10 +299,11 @@ def first_connection_lost(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def _is_served(trace: TracedPacket) -> bool:
-    return _served_port(trace) is not None
+    return served_port(trace) is not None
 
 
-def _served_port(trace: TracedPacket) -> ServedPort | None:
+def served_port(trace: TracedPacket) -> ServedPort | None:
+    """Return the port of the Service that a packet is for."""
     wanted = (trace.packet.protocol, trace.packet.dst_port)
     return next(
         (port for port in service_ports(trace.destination) if (port.protocol, port.number) == wanted), None

@@ -111,11 +111,11 @@ class TracedPacket(Struct, frozen=True, dict=True):
 
     @cached_property
     def last_route(self) -> ExplainedStage | None:
-        """The route or policy that gave the packet a next hop in its last router; None for a connected network."""
+        """The route or policy that set the next hop in the last router; None for a connected network, and for ECMP."""
         for step in reversed(self.flows.stages):
             if chosen_hop(step.stage):
                 return step
-            if step.stage.name == "lr_in_ip_routing":
+            if step.stage.name == "lr_in_ip_routing" or _has_several_hops(step.stage):
                 break
         return None
 
@@ -206,6 +206,10 @@ class TracedPacket(Struct, frozen=True, dict=True):
     def is_ordinary_request(self) -> bool:
         """Whether the packet is a request whose path is that of real traffic: direct, or through its load balancer."""
         return self.is_direct_request or (self.needs_load_balancer and not self.misses_load_balancer)
+
+
+def _has_several_hops(stage: Stage) -> bool:
+    return stage.name == "lr_in_policy" and any("select(" in action for action in stage.actions)
 
 
 def chosen_hop(stage: Stage) -> str:

@@ -34,7 +34,9 @@ _SECURITY_GROUPS = attrgetter("security_groups")
 _ADDRESS_OR_PORT = regex(r'"[^"]+"|[0-9a-f.:]{7,}')
 _MAY_RETURN = (Fate.ANSWERED, Fate.DROPPED)  # OVN itself sends a reply or a reset to the source
 _WORKS = (Ending(Fate.DELIVERED),)
-_ABOUT_MEMBERSHIP = frozenset({"no_node_policy", "not_in_group", "no_pod_policy"})
+_ABOUT_MEMBERSHIP = frozenset(
+    {"no_node_policy", "not_in_group", "no_pod_policy", "unused_policy", "row.invalid_match"}
+)
 """The keys of findings that read an address set which no flow names."""
 
 

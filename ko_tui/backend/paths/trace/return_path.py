@@ -22,6 +22,7 @@ from ko_tui.backend.model.names.lookup import (
     service_ports,
 )
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
+from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
 from ko_tui.backend.paths.diagnosis.model import UNCONFIRMED, NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
@@ -82,7 +83,7 @@ def _with_steps_for_loss(reply: TraceResult, sender: Endpoint) -> TraceResult:
 
 
 def _diverting_route(reply: TraceResult, sender: Endpoint) -> Finding | None:
-    """Return the route that takes a reply to another pod, unless it is only used in place of a missing row."""
+    """Return the route that takes a reply to another port, unless it is only used in place of a missing row."""
     last = reply.parts[-1]
     return None if last.diagnosis.network_difference else diverting_route(last.traced, last.model, sender)
 
@@ -164,7 +165,7 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
     ports = ", ".join(dict.fromkeys(outputs))
     family = request.plan.packet.family
     target = explained.last_packet.get(f"ip{family}.dst", "")
-    if target in sender.ips and not (last.traced.goes_to_physical_network or last.traced.goes_to_nodes):
+    if target in sender.ips and receiver_has_address(last.traced, last.model, target):
         return tr("it goes to {port}, which also has the address {address}", port=ports, address=target)
     source = explained.last_packet.get(f"ip{family}.src", "")
     return tr("it leaves via {port} with the source address {source}", port=ports, source=source)

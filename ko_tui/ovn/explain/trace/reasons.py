@@ -92,7 +92,7 @@ def _is_to_itself(packet: Mapping[str, str]) -> bool:
 def _describe_acl(stage: Stage, switch: str, names: ObjectNames) -> str:
     """Return whose ACL refused the packet, by its port group or its logged name; "" if neither identifies it."""
     if acl_use(stage) == "acl_private_subnet":
-        return tr("subnet {subnet} is private and does not allow this connection", subnet=switch)
+        return tr("blocked by the default drop ACL of subnet {subnet}", subnet=switch)
     group = port_group(stage.match)
     if group == ("in", SECURITY_GROUP_DROP):
         return tr("no egress rule of the port's security groups allows it")
