@@ -134,7 +134,7 @@ def test_a_policy_that_ovn_has_otherwise(
 
     monkeypatch.setattr(session.source, "get", get_changed)
     explained = trace_request(session, parse_line("default/server prod/api tcp 80")).explained
-    assert explained.cause == f"{cause} Check the kube-ovn-controller log."
+    assert explained.cause == f"{cause} See ko-tui status."
 
 
 def test_a_name_that_several_pods_begin_with_is_refused(session: Cluster) -> None:
@@ -270,7 +270,7 @@ def test_subnets_and_routers_name_their_entry() -> None:
         assert explain_subnet_acl(Subnet(named("safe", {})), replace(STAGE, match=match)) == (
             "An ACL of subnet safe with priority 2500 denies it: ip4."
         )
-    routes = {"policyRoutes": [{"match": STAGE.match, "action": "drop"}]}
+    routes = {"policyRoutes": [{"priority": 3500, "match": STAGE.match, "action": "drop"}]}
     assert explain_policy_route(Vpc(named("vpc1", routes)), STAGE).startswith(
         "Policy route 1 of Vpc vpc1 drops it: "
     )

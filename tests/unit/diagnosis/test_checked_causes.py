@@ -25,6 +25,9 @@ from ko_tui.backend.network.services.selected_pods import (
     NoReadyAddress,
     why_empty,
 )
+from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.language.validity import is_invalid_match
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import patched
@@ -94,3 +97,10 @@ def test_subnet_whose_active_gateway_is_gone(spec: dict[str, Any], expected: lis
     )(cluster)
     result = check_subjects(Model(cluster.session), [SubnetGateway.named(Subnet, "ovn-default")])
     assert list(map(type, result.problems)) == expected
+
+
+def test_address_of_a_rule_inside_the_subnet_needs_a_vip() -> None:
+    session = ChangedCluster(DIGIT_FILE).session
+    with pytest.raises(NoDestinationMacError) as error:
+        prepare_trace(session, parse_line("tenant-b/b1 10.60.0.201 tcp 80"))
+    assert "switch_lb_vip" in error.value.next_step

@@ -471,10 +471,8 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
         str(row["_uuid"]) for row in flows if "10.17.0.0/16" in row["match"] and row["priority"] == 145
     )
     explained = traced(model(("sb", "Logical_Flow", rule, {"match": "0"})), line).explained
-    told = (
-        "Leaves OVN for 203.0.113.1 with the pod's own address: router ovn-cluster has no SNAT rule for it."
-    )
-    assert (explained.headline, explained.verdict) == (told, Verdict.LEFT)
+    assert explained.verdict is Verdict.LEFT
+    assert "10.17.0.0/16 → 203.0.113.254" in explained.headline  # the rule exists, but has no flow
 
 
 @pytest.mark.parametrize("source", ["default/server", "default/dhcp-pod"])

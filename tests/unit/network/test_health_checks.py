@@ -49,3 +49,10 @@ def test_new_endpoint_waits_for_its_first_checks(
     fail_health_check(cluster, protocol=protocol, options=options)
     (problem,) = problems_of_web(cluster)
     assert problem.facts().get("seconds") == wait
+
+
+def test_monitor_of_the_same_address_in_another_vpc_is_ignored(cluster: ChangedCluster) -> None:
+    fail_health_check(cluster, logical_port="tenant-a.vpc2")
+    mappings = ["map", [["10.16.0.13", "web-0.default:10.16.0.99"]]]
+    cluster.set("Load_Balancer", "cluster-tcp-loadbalancer", ip_port_mappings=mappings)
+    assert not problems_of_web(cluster)

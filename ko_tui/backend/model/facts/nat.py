@@ -35,11 +35,13 @@ def router_translations(model: Model) -> Mapping[str, Sequence[Translation]]:
     """Return the rules of each router; nothing if no router has one."""
     rows = northbound_rows(model, "NAT", "_uuid", "external_ip", "logical_ip", "external_mac", "logical_port")
     nat = {row["_uuid"]: row for row in rows}
+    if not nat:
+        return {}
     return {
         router["name"]: [
             _translation(router["name"], nat[uuid]) for uuid in many(router["nat"]) if uuid in nat
         ]
-        for router in (_routers(model) if nat else ())
+        for router in _routers(model)
     }
 
 
@@ -51,8 +53,10 @@ def _routers(model: Model) -> Sequence[Row]:
 def translations(model: Model) -> Mapping[str, tuple[Translation, ...]]:
     """Return the rules by the router port whose network has their external address."""
     by_router = router_translations(model)
+    if not by_router:
+        return {}
     by_port = {}
-    for router in _routers(model) if by_router else ():
+    for router in _routers(model):
         rules = by_router[router["name"]]
         if not rules:
             continue

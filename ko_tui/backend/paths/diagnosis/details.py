@@ -53,7 +53,7 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
         with noting_unread(unread, N_("Kube-OVN objects")):
             cause = cause or balancer_cause(trace, model, decision)
             cause, steps = _with_field(field_to_change(trace, model, decision, cause), cause, steps)
-    steps += (NextStep(item.key, item.next_step) for item in (cause, *route_notes) if item and item.next_step)
+    steps = _with_own_steps(steps, difference, cause, route_notes)
     if drift is not None:
         steps = [NextStep(drift.key, drift.next_step), *steps]
     if drift is not None and decision.is_by_flows and not decision.arrives:
@@ -73,6 +73,15 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
     )
     causes = (cause,) if cause is not None and cause.title else ()
     return Diagnosis(findings, causes, tuple(with_cluster_options(step, model) for step in steps), difference)
+
+
+def _with_own_steps(
+    steps: list[NextStep], difference: Finding | None, cause: Finding | None, notes: Sequence[Finding]
+) -> list[NextStep]:
+    """Return the steps with those of the cause and the notes."""
+    if difference or (cause and cause.next_step):  # the readiness of the pods is then not the cause
+        steps = [step for step in steps if step.key != "no_backend"]
+    return steps + [NextStep(item.key, item.next_step) for item in (cause, *notes) if item and item.next_step]
 
 
 def _with_field(

@@ -41,13 +41,15 @@ def check_pod_runs(pod: Endpoint) -> Finding | None:
 
 def other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a destination in another VPC, to which neither a peering, a route nor a physical network leads."""
-    if not _misses_vpc(trace) or _has_way_out(trace, model):
+    if not _misses_vpc(trace) or _heads_for_physical_network(trace, model):
         return None
     source = trace.source
     destination = trace.destination
     peerings = read_or(None, _peerings, trace, model)
     if peerings:
         return _one_way_peering(peerings, model)
+    if any(is_specific_route(step.stage) and chosen_hop(step.stage) for step in trace.flows.stages):
+        return None
     if peerings is None:
         advice = tr("Their peerings were not checked.")
     elif _overlap(source, destination):
@@ -73,16 +75,14 @@ def _misses_vpc(trace: TracedPacket) -> bool:
     return not is_filtered and trace.datapaths.isdisjoint((destination.vpc, destination.switch))
 
 
-def _has_way_out(trace: TracedPacket, model: Model) -> bool:
-    """Return whether a packet has a static route of its own, or is on its way to the physical network of its end."""
-    if any(is_specific_route(step.stage) and chosen_hop(step.stage) for step in trace.flows.stages):
-        return True
+def _heads_for_physical_network(trace: TracedPacket, model: Model) -> bool:
+    """Return whether a packet for an address on a physical network reaches a gateway, or such a network."""
     if not is_on_physical_network(trace, model, trace.destination):
         return False
-    networks = known_bindings(model).networks
-    return bool(trace.outputs and trace.last_route) or any(
-        port in networks for _, port, _ in trace.flows.trace.passed
-    )
+    route = trace.last_route
+    if route and (trace.outputs or ".dst ==" in route.stage.match):  # not the fallback route of a subnet
+        return True
+    return any(port in known_bindings(model).networks for _, port, _ in trace.flows.trace.passed)
 
 
 def is_on_physical_network(trace: TracedPacket, model: Model, end: Endpoint) -> bool:

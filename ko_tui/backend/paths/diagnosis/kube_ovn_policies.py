@@ -45,7 +45,7 @@ def subnet_acl_number(subnet: Subnet, stage: Stage) -> int:
     lengths = {
         number: len(acl.match)
         for number, acl in enumerate(subnet.spec.acls, 1)
-        if acl.action in ("drop", "reject") and is_flow_of(stage, acl.priority, acl.match)
+        if not acl.action.startswith("allow") and is_flow_of(stage, acl.priority, acl.match)
     }
     return max(lengths, key=lambda number: lengths[number], default=0)
 
@@ -83,7 +83,7 @@ def acl_match(match: str) -> str:
 def explain_policy_route(vpc: Vpc, stage: Stage) -> str:
     """Return which router policy drops the packet: an entry of the Vpc's ``policyRoutes``, or one that only OVN has."""
     for number, route in enumerate(vpc.spec.policy_routes, 1):
-        if (route.priority, route.match, route.action) == (stage.priority, stage.match, "drop"):
+        if (route.priority, route.match) == (stage.priority, stage.match):
             return tr(
                 "Policy route {number} of Vpc {name} drops it: {match}.",
                 number=number,

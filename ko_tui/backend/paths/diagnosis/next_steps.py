@@ -150,12 +150,14 @@ def _for_acl(endpoint: Endpoint, outcome: Outcome, names: ObjectNames, model: Mo
             return _for_network_policy(endpoint, stage.match, names)
         if use in ("acl_sg_deny_all", "acl_sg_rule") and "@ovn.sg." in stage.match:
             return _for_security_groups(endpoint)
-        subnet = (
-            read_or(None, model.object, Subnet, outcome.datapath) if use == "acl_private_subnet" else None
-        )
-        if subnet and subnet.spec.private:
+        if use == "acl_private_subnet" and _may_be_private(model, outcome.datapath):
             return next_step("private_subnet", subnet=outcome.datapath)
     return next_step("acl", switch=outcome.datapath)
+
+
+def _may_be_private(model: Model, name: str) -> bool:
+    subnet = read_or(None, model.object, Subnet, name)
+    return subnet is None or bool(subnet.spec.private)
 
 
 def _for_network_policy(pod: Endpoint, match: str, names: ObjectNames) -> NextStep:

@@ -82,7 +82,7 @@ def invalid_rule_notes(trace: TracedPacket, model: Model) -> Iterator[Finding]:
 
 def _invalid_acls(model: Model, step: ExplainedStage) -> Iterator[Finding]:
     switch = model.named("Logical_Switch", step.datapath, ("acls",))
-    for uuid in switch["acls"] if switch else ():
+    for uuid in (switch or {}).get("acls", ()):
         for finding in _findings(model, "ACL", uuid):
             if _names_packet(model, finding.facts.get("actual", ""), step) is not False:
                 yield finding

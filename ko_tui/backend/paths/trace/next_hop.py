@@ -104,7 +104,7 @@ def choose_mac(
         )
         return _chosen(destination.mac, why)
     if is_on_link and address not in source.gateway.split(","):
-        return _neighbour_mac(cluster, source, address)
+        return _neighbour_mac(cluster, source, destination, address)
     if source.kind == "node" or _has_router(cluster, source):
         return _router_mac(cluster, source, address)
     return _physical_gateway_mac(cluster, source, _gateway_for(source, address) or source.gateway)
@@ -142,7 +142,7 @@ def _broadcast_addresses(source: Endpoint) -> list[str]:
     return ["255.255.255.255", *(str(network.broadcast_address) for network in networks)]
 
 
-def _neighbour_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
+def _neighbour_mac(cluster: Cluster, source: Endpoint, destination: Endpoint, address: str) -> ChosenMac:
     """Return the MAC address for an address in the sender's subnet."""
     switch = source.switch
     pod = owner_of_address(cluster, address)
@@ -182,7 +182,25 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMa
             ),
             tr("Try it for real with --probe."),
         )
-    raise NoDestinationMacError(
+    raise _unowned_address(cluster, source, destination, address)
+
+
+def _unowned_address(
+    cluster: Cluster, source: Endpoint, destination: Endpoint, address: str
+) -> NoDestinationMacError:
+    """Return the error for an address that no port has. A load balancer of a switch does not answer ARP or ND."""
+    switch = source.switch
+    if destination.kind == "service":
+        return NoDestinationMacError(
+            tr(
+                "{address} of {end} is inside subnet {switch}, where no port answers ARP or ND for it.",
+                address=address,
+                end=destination.key,
+                switch=switch,
+            ),
+            tr("Use an address outside of the subnet, or reserve it with a Vip of type switch_lb_vip."),
+        )
+    return NoDestinationMacError(
         tr(
             "No port on subnet {switch} ({cidr}) has address {address}.",
             switch=switch,

@@ -1,0 +1,211 @@
+"""States that have the symptom of one cause, and another cause. A real ovn-northd computes the flows."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+import pytest
+
+from ko_tui.backend.access.snapshot.source import demo_path
+from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.network.services.endpoints import service_slices
+from tests.support.changed_rows import ChangedCluster
+from tests.support.ovn_programs import needs_ovn
+from tests.support.problem_examples import patched
+from tests.support.saved import DIGIT_FILE, PEERING_FILE
+
+pytestmark = [needs_ovn, pytest.mark.slow]
+DEMO = str(demo_path())
+TO_PEER = "default/client tenant-b/b1 icmp"
+FROM_PEER = "tenant-b/b1 default/client icmp"
+OUT = "tenant-a/a1 198.51.100.7 icmp"
+NODE_POLICY = "ovn-cluster 29000 'ip4.src == $ovn.default.kube.ovn.worker_ip4'"
+VIP = "lsp-add ten-b-net vip -- lsp-set-addresses vip '02:00:00:00:00:01 10.60.0.200'"
+TYPO = "ip4.src = 10.16.0.0/16"
+
+
+class State(NamedTuple):
+    """After ``nbctl`` and with ``specs``, a connection has the finding ``key``, whose texts name a ``fact``."""
+
+    connection: str
+    key: str
+    fact: str = ""
+    nbctl: str = ""
+    specs: Mapping[str, Mapping[str, Any]] = {}
+    file: str = PEERING_FILE
+
+
+def acl(priority: int, match: str, action: str) -> dict[str, Any]:
+    return {"direction": "to-lport", "priority": priority, "match": match, "action": action}
+
+
+def external_port(router: str, host: int) -> str:
+    return (
+        f"lrp-add {router} {router}-out 02:00:00:00:00:0{host} 203.0.113.{host}/24 -- lsp-add out out-{router} -- "
+        f"set Logical_Switch_Port out-{router} type=router addresses=router options:router-port={router}-out"
+    )
+
+
+STATES = {
+    "no peering": State("tenant-a/a1 tenant-b/b1 icmp", "other_vpc"),
+    "the advised policy": State(
+        TO_PEER, "output", "", "lr-policy-add ovn-cluster 29001 'ip4.dst == 10.60.0.0/24' allow"
+    ),
+    "peering without a route": State(
+        FROM_PEER, "no_route", "ten-b", "lr-route-del ten-b 10.16.0.0/25", {"Vpc/ten-b": {"staticRoutes": []}}
+    ),
+    "peering without a route in the default VPC": State(
+        TO_PEER,
+        "diverted",
+        "spec.staticRoutes",
+        "lr-route-del ovn-cluster 10.60.0.0/24",
+        {"Vpc/ovn-cluster": {"staticRoutes": []}},
+    ),
+    "peering on one side": State(
+        FROM_PEER,
+        "peering.one_way",
+        "ovn-cluster",
+        "lrp-del ovn-cluster-ten-b",
+        {"Vpc/ovn-cluster": {"vpcPeerings": []}},
+    ),
+    "peering with a wrong next hop": State(
+        FROM_PEER, "unowned_address", "169.254.0.3", "lr-route-add ten-b 10.16.0.0/26 169.254.0.3"
+    ),
+    "policy with several next hops": State(
+        TO_PEER,
+        "diverted",
+        "29500",
+        "lr-policy-add ovn-cluster 29500 'ip4.src == 10.16.0.0/16' reroute 100.64.0.2,100.64.0.3",
+    ),
+    "underlay pod behind a gateway pod": State(
+        "vpc2/tenant-a default/underlay icmp",
+        "port.unbound",
+        "tenant-b",
+        "lr-route-add vpc2 0.0.0.0/0 10.16.0.11",
+        file=DEMO,
+    ),
+    "underlay pod behind a working gateway pod": State(
+        "tenant-b/b1 default/client icmp",
+        "output",
+        "b2",
+        "lr-route-add ten-b 10.16.0.0/26 10.60.0.3 -- lsp-add ovn-default wire -- lsp-set-type wire localnet",
+        file=DIGIT_FILE,
+    ),
+    "route in another table": State(
+        OUT, "no_route", "blue", "--route-table=blue lr-route-add ten-a 0.0.0.0/0 10.50.0.9"
+    ),
+    "route to no network": State(OUT, "no_route", "192.0.2.1", "lr-route-add ten-a 0.0.0.0/0 192.0.2.1"),
+    "invalid policy": State(
+        OUT, "row.invalid_match", "ten-a", "lr-policy-add ten-a 9 'ip4.src = 10.50.0.0/24' reroute 10.50.0.9"
+    ),
+    "invalid policy for others": State(
+        OUT, "no_route", "", f"lr-policy-add ten-a 9 '{TYPO}' reroute 10.50.0.9"
+    ),
+    "no node policy": State(
+        "default/client 198.51.100.7 icmp", "no_node_policy", "", f"lr-policy-del {NODE_POLICY}"
+    ),
+    "node policy to no network": State(
+        "default/client 198.51.100.7 icmp",
+        "unused_policy",
+        "192.0.2.1",
+        "set Logical_Router_Policy 1e4ba779 nexthops=192.0.2.1",
+    ),
+    "NAT rule that is not applied": State(
+        "default/server 198.51.100.7 icmp",
+        "unused_nat",
+        "203.0.113.77",
+        "lr-nat-add ovn-cluster dnat 203.0.113.77 10.16.0.11 -- "
+        "lr-policy-add ovn-cluster 29500 ip4 reroute 203.0.113.1 -- "
+        "static-mac-binding-add ovn-cluster-external 203.0.113.1 02:00:00:00:00:01",
+        file=DEMO,
+    ),
+    "invalid ACL": State(
+        "default/client shop/saver icmp",
+        "row.invalid_match",
+        TYPO,
+        f"acl-add 10-7-backup to-lport 9 '{TYPO}' allow -- acl-add 10-7-backup to-lport 8 ip drop",
+        {"Subnet/10-7-backup": {"acls": [acl(9, TYPO, "allow"), acl(8, "ip", "drop")]}},
+        DIGIT_FILE,
+    ),
+    "equal ACLs of two subnets": State(
+        "default/client shop/saver icmp",
+        "subnet_acl",
+        "ACL 1",
+        "acl-add 10-7-backup to-lport 8 icmp4 drop -- acl-add ten-b-net to-lport 8 icmp4 drop",
+        {"Subnet/10-7-backup": {"acls": [acl(8, "icmp4", "drop")]}},
+        DIGIT_FILE,
+    ),
+    "ACL like that of a private subnet": State(
+        "default/client shop/saver icmp",
+        "subnet_acl",
+        "ACL 1",
+        "acl-add 10-7-backup to-lport 1000 ip drop",
+        {"Subnet/10-7-backup": {"acls": [acl(1000, "ip", "drop")]}},
+        DIGIT_FILE,
+    ),
+    "policies with the same match": State(
+        FROM_PEER,
+        "router_policy",
+        "route 2",
+        "lr-policy-add ten-b 8 ip4 allow -- lr-policy-add ten-b 9 ip4 drop",
+        {
+            "Vpc/ten-b": {
+                "policyRoutes": [
+                    {"priority": 8, "match": "ip4", "action": "allow"},
+                    {"priority": 9, "match": "ip4", "action": "drop"},
+                ]
+            }
+        },
+    ),
+    "drop rule of a security group": State(
+        "default/server prod/db-0 tcp 80",
+        "security_group",
+        "tcp.dst == 80",
+        "acl-add ovn.sg.sg1 to-lport 18483 'outport == @ovn.sg.sg1 && tcp.dst == 80' drop",
+        file=DEMO,
+    ),
+    "Service of another VPC": State(
+        "tenant-a/a1 svc/kube-system/kube-dns udp 53", "service_in_other_vpc", "ovn-cluster"
+    ),
+    "backend without a port": State(
+        "tenant-b/b2 svc/tenant-b/slr-one tcp 80", "drift.service", "ip_port_mappings", VIP, file=DIGIT_FILE
+    ),
+}
+
+
+@pytest.mark.parametrize("name", STATES)
+def test_trace_names_the_real_cause(name: str) -> None:
+    state = STATES[name]
+    cluster = ChangedCluster(state.file)
+    if state.nbctl:
+        cluster.nbctl(state.nbctl)
+    for path, spec in state.specs.items():
+        patched(*path.split("/"), spec=spec)(cluster)
+    diagnosis = TraceQuery(tuple(state.connection.split())).run(cluster.session).trace.diagnosis
+    texts = {item.key: f"{item.title} {item.next_step}" for item in (*diagnosis.findings, *diagnosis.causes)}
+    assert state.key in texts, texts
+    assert state.fact in texts[state.key]
+
+
+def test_backend_that_is_no_pod_of_the_namespace_has_no_health_check() -> None:
+    cluster = ChangedCluster(DIGIT_FILE)
+    cluster.nbctl(VIP)
+    for item in service_slices(cluster.session, "tenant-b", "slr-one"):
+        cluster.edit_object("EndpointSlice", item.key, lambda fields: fields["endpoints"][0].pop("targetRef"))
+    report = TraceQuery(("tenant-b/b2", "svc/tenant-b/slr-one", "tcp", "80")).run(cluster.session)
+    assert [step.key for step in report.trace.diagnosis.next_steps] == ["unmapped_backends"]
+
+
+def test_pod_of_another_vpc_is_an_outside_client_of_a_load_balancer() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    cluster.nbctl(
+        "ls-add out -- lb-add eip 203.0.113.9:80 10.60.0.2:80 -- lr-lb-add ten-b eip -- "
+        f"{external_port('ten-a', 8)} -- {external_port('ten-b', 9)} -- lrp-set-gateway-chassis ten-b-out any -- "
+        "static-mac-binding-add ten-a-out 203.0.113.9 02:00:00:00:00:09"
+    )
+    chassis = cluster.south_row("Port_Binding", "logical_port=a1.tenant-a")["chassis"]
+    cluster.set_south("Port_Binding", "logical_port=cr-ten-b-out", chassis=["uuid", chassis])
+    trace = TraceQuery(("tenant-a/a1", "203.0.113.9", "tcp", "80")).run(cluster.session).trace
+    assert trace.traced.outputs == ["b1.tenant-b"]
+    assert not trace.diagnosis.find({"balanced_outside"})
