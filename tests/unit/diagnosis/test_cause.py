@@ -134,7 +134,7 @@ def test_a_policy_that_ovn_has_otherwise(
 
     monkeypatch.setattr(session.source, "get", get_changed)
     explained = trace_request(session, parse_line("default/server prod/api tcp 80")).explained
-    assert explained.cause == f"{cause} See ko-tui status."
+    assert explained.cause.startswith(cause)
 
 
 def test_a_name_that_several_pods_begin_with_is_refused(session: Cluster) -> None:

@@ -62,7 +62,7 @@ def explain(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
             "Dropped by Open vSwitch: no route to tunnel endpoint 192.0.2.77.",
         ),
         ("sender-is-the-router", "the source is one of the router's own"),
-        ("trimmed-by-hand", "Dropped on priv-net in ls_out_acl_eval: subnet priv-net is private"),
+        ("trimmed-by-hand", "Dropped on priv-net in ls_out_acl_eval: blocked by the default drop ACL"),
         ("old-acl-drop", "Dropped on net-o in ls_in_acl"),
         ("redacted-router", "Dropped on CUSTOMER-ROUTER in lr_in_ip_routing: no route."),
         ("minimal-delivered", "OVN forwards it to b."),

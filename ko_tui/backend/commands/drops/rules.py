@@ -178,7 +178,7 @@ class RuleResolver:
         elif reason == "no_route":
             with suppress(KoError):  # this only refines the text
                 # The packets' destinations are not known, but a default route would match them all.
-                text = why_route_unused(self._cluster, datapath_name, "", dst="0.0.0.0") or text
+                text = why_route_unused(self._cluster, datapath_name, dst="0.0.0.0") or text
         owner = self._specific_owner(flow, match, reason, datapath) or self._owners.get(flow.cookie)
         if owner is None or (owner.owner or owner).kind in ("Subnet", "Vpc"):
             # Equal flows of several datapaths share one row, which has the hint of only one of them.

@@ -233,10 +233,13 @@ def _unused_policies(router: _Router, policies: Iterable[Row]) -> Iterator[Unuse
             yield UnusedRoute(router.name, str(policy["match"]), hop, "policy", int(policy["priority"]))
 
 
-def why_route_unused(cluster: Cluster, router: str, inport: str, **addresses: str) -> str:
+def why_route_unused(
+    cluster: Cluster, router: str, inport: str = "", taken: str = "", **addresses: str
+) -> str:
     """Return why a packet that found no route did not take one that the router has for it; "" if it has none.
 
-    ``inport`` is the router port by which it entered, or "" if unknown. ``addresses`` are its ``src`` and ``dst``.
+    If known, ``inport`` is the router port by which it entered, and ``taken`` the fallback route that it took.
+    ``addresses`` are its ``src`` and ``dst``.
     """
     for unused in unused_routes(cluster):
         if unused.router == router and unused.why != "policy" and unused.matches(**addresses):
@@ -250,6 +253,13 @@ def why_route_unused(cluster: Cluster, router: str, inport: str, **addresses: st
     by_table = {route.get("route_table") or _MAIN_TABLE: route for route in routes}
     table = used if used in by_table else min(by_table)
     values = {"prefix": by_table[table]["ip_prefix"], "hop": by_table[table]["nexthop"]}
+    if table == used and taken:
+        return tr(
+            "Route {prefix} → {hop} covers {address}, but the logical flows select route {taken}.",
+            address=addresses["dst"],
+            taken=taken,
+            **values,
+        )
     if table == used:
         return tr("Route {prefix} → {hop} exists, but the logical flows do not select it.", **values)
     return tr(

@@ -74,7 +74,7 @@ def diversion(
     else:
         title = tr(
             "Route {route} on {router} sends it to {port}, not to {end}.",
-            route=_route_name(route.stage),
+            route=route_name(route.stage),
             **values,
         )
         advice = tr(
@@ -95,15 +95,16 @@ def _describe_override(model: Model, policy: Stage, route: Stage) -> str:
     rows = read_or(None, flow_objects, model.cluster, [policy.uuid]) if policy.uuid else None
     row = rows.get(policy.uuid) if rows else None
     if row is None or row.owner is None or row.owner.kind == "Vpc":  # that may only be its router
-        return tr("It overrides route {route}.", route=_route_name(route))
+        return tr("It overrides route {route}.", route=route_name(route))
     return tr(
         "It belongs to {owner}, and overrides route {route}.",
         owner=owner_label(row),
-        route=_route_name(route),
+        route=route_name(route),
     )
 
 
-def _route_name(route: Stage) -> str:
+def route_name(route: Stage) -> str:
+    """Return the route of a flow as ``10.0.0.0/8 → 10.16.0.9``."""
     prefix = _PREFIX.search(route.match)
     if prefix is None:
         return route.match

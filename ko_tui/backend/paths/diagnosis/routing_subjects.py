@@ -25,9 +25,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedP
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 
-_EXPLAINED = frozenset(
-    {"acl", NoEndpoints.key, "ended", "not_served", "other_vpc", "peering.one_way", "to_itself"}
-)
+_EXPLAINED = frozenset({"acl", NoEndpoints.key, "ended", "not_served", "other_vpc", "to_itself"})
 """The reasons for a loss that no row of a switch or router can be behind."""
 _CAUSES_FIRST = {"Vpc": -3, "Subnet": -2, "Node": -1}
 

@@ -18,6 +18,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import SEVERITY_OF
 from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.diagnosis.deciding_route import route_name
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_network
@@ -39,7 +40,8 @@ def unused_route(trace: TracedPacket, model: Model) -> str:
         return ""
     source = trace.last_address("src") or trace.packet.ip_src
     target = trace.last_address() or trace.packet.ip_dst
-    return why_route_unused(model.cluster, step.datapath, step.block.inport, src=source, dst=target)
+    taken = route_name(trace.last_route.stage) if trace.last_route else ""
+    return why_route_unused(model.cluster, step.datapath, step.block.inport, taken, src=source, dst=target)
 
 
 def unused_policy(model: Model, router: str, addresses: str) -> str:

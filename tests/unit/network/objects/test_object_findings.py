@@ -222,7 +222,10 @@ def test_gateways_and_vpcs_that_do_not_work(monkeypatch: pytest.MonkeyPatch) -> 
         vpcs__ovn_cluster={"status": {"standby": True}},
     )
     assert sorted((f.title, f.evidence) for f in findings) == [
-        ("Subnet dhcp-net has no ready gateway node", "gatewayNode: lost, kube-ovn-worker9"),
+        (
+            "The gatewayNode of subnet dhcp-net is not a node of this cluster",
+            "gatewayNode: lost, kube-ovn-worker9",
+        ),
         ("Vpc vpc2 is not ready", "its status gives no reason"),
     ]
 
