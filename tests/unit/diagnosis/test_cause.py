@@ -114,7 +114,7 @@ def test_endpoints_that_a_service_has_lost_are_named(monkeypatch: pytest.MonkeyP
         (None, "NetworkPolicy prod/np1 no longer exists, but OVN still has its ACLs."),
         (
             {"ingress": [{"ports": [{"port": 80}]}]},
-            "Ingress rule 1 allows it, but OVN does not have that rule yet.",
+            "Ingress rule 1 allows it, but the logical flows drop it.",
         ),
     ],
 )
@@ -134,7 +134,7 @@ def test_a_policy_that_ovn_has_otherwise(
 
     monkeypatch.setattr(session.source, "get", get_changed)
     explained = trace_request(session, parse_line("default/server prod/api tcp 80")).explained
-    assert explained.cause == f"{cause} Check the kube-ovn-controller log."
+    assert explained.cause.startswith(cause)
 
 
 def test_a_name_that_several_pods_begin_with_is_refused(session: Cluster) -> None:
@@ -186,7 +186,7 @@ HTTP = {"port": 80}
         ([{"ports": [{"port": "http"}]}], ""),
         (
             [{}],
-            "Ingress rule 1 allows it, but OVN does not have that rule yet. Check the kube-ovn-controller log.",
+            "Ingress rule 1 allows it, but the logical flows drop it. See ko-tui status.",
         ),
     ],
 )
@@ -242,7 +242,7 @@ def test_a_security_group_that_allows_the_packet_is_not_applied() -> None:
         "portRangeMax": 90,
     }
     said = explain_security_groups([security_group(rule)], SERVER, "ingress")
-    assert said.startswith("SecurityGroup sg1 allows this ingress, but OVN does not apply the rule")
+    assert said.startswith("SecurityGroup sg1 allows this ingress, but the logical flows drop it")
     for other in ({"portRangeMin": 81}, {"remoteAddress": "10.17.0.0/16"}, {"protocol": "udp"}):
         said = explain_security_groups([security_group({**rule, **other})], SERVER, "ingress")
         assert said.startswith("SecurityGroup sg1 allows ingress only for")
@@ -270,7 +270,7 @@ def test_subnets_and_routers_name_their_entry() -> None:
         assert explain_subnet_acl(Subnet(named("safe", {})), replace(STAGE, match=match)) == (
             "An ACL of subnet safe with priority 2500 denies it: ip4."
         )
-    routes = {"policyRoutes": [{"match": STAGE.match, "action": "drop"}]}
+    routes = {"policyRoutes": [{"priority": 3500, "match": STAGE.match, "action": "drop"}]}
     assert explain_policy_route(Vpc(named("vpc1", routes)), STAGE).startswith(
         "Policy route 1 of Vpc vpc1 drops it: "
     )
