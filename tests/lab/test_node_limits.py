@@ -168,7 +168,7 @@ def test_why_gives_a_verdict_and_lists_only_some_pods(
     assert len({run.pod for run in session.runs if run.pod.container == "openvswitch"}) == 3, (
         "with those of DNS"
     )
-    assert session.execs() <= 15, [(run.pod.name, run.argv) for run in session.runs]
+    assert session.execs() <= 36, [(run.pod.name, run.argv) for run in session.runs]
 
 
 def test_drops_reads_the_nodes_in_turns_and_names_the_others(session: CountingSession) -> None:

@@ -100,8 +100,9 @@ def test_the_objects_of_flows_come_from_the_copy(running_lab: RunningLab) -> Non
 def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
         assert session.delayed.run(lambda: Why("default/client").run(session)).ok
-        # Usually 11. It depends on which threads get the idle connections; the others need two more each time.
-        assert session.delayed.round_trips <= 18, session.delayed.timeline()
+        # Usually 35, of which 20 are for its connections.
+        # It depends on which threads get the idle connections; the others need two more each time.
+        assert session.delayed.round_trips <= 48, session.delayed.timeline()
 
 
 @pytest.mark.slow

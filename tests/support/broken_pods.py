@@ -237,7 +237,7 @@ STATES: dict[Callable[[BrokenPod], None], tuple[str, str]] = {
     missing_volume: ("pod.not_started", "FailedMount"),
     no_subnet_in_namespace: ("pod.subnet", "Namespace default has no subnet"),
     unknown_subnet: ("pod.subnet", "Subnet ovn-defualt does not exist"),
-    full_subnet: ("subnet.full", "Subnet ovn-default has no free addresses"),
+    full_subnet: ("subnet.full", "Subnet ovn-default has no free IPv4 addresses"),
     unready_subnet: ("pod.parent", "Subnet ovn-default is not ready"),
     taken_address: ("pod.address", "Address 10.16.0.10 is assigned to default/client"),
     stopped_controller: ("port.missing", "has no logical port in OVN"),

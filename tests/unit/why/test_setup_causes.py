@@ -23,6 +23,7 @@ from tests.support.causes.pods import ovn
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.refusals import add_event, fail_sandbox
 from tests.support.folders import FIXTURES
+from tests.support.problem_examples import ESTABLISHED, patched
 from tests.support.saved import MODEL_FILE
 
 STUCK = "shop/stuck-a"
@@ -167,3 +168,58 @@ def test_a_default_network_of_multus_is_the_way_to_dns(model: ChangedCluster) ->
     checks = Why("default/multi").run(model.session).checks
     assert "pod.outside" not in {check.key for check in checks}
     assert any(check.facts.get("target") == "dns" or check.key == "connection.dns" for check in checks)
+
+
+def _request(cluster: ChangedCluster, error: str, *earlier: str, **annotations: str) -> Finding:
+    """Return why pooled/app does not start, if it has other annotations and the controller logs other errors."""
+    cluster.patch_object(*UNBOUND[:2], **UNBOUND[2])
+    cluster.patch_object("Pod", "pooled/app", metadata={"annotations": ovn(**annotations)})
+    messages = (*earlier, f"error syncing 'pooled/app': {error}, requeuing")
+    log = "".join(f"2099-01-01T00:00:00Z E0101 00:00:00.0 7 pod.go:1] {text}\n" for text in messages)
+    cluster.set_log(cluster.session.app_pods("kube-ovn-controller")[0].name, log)
+    return Why("pooled/app").run(cluster.session).findings[0]
+
+
+@pytest.mark.parametrize(("logged", "holder"), [("10.16.0.101", "shop/old-0"), ("10.16.0.10", None)])
+def test_the_error_about_its_own_address_names_the_holder(
+    pooled: ChangedCluster, logged: str, holder: str | None
+) -> None:
+    line = f"ip {logged} has been allocated to [shop/old-0]"
+    cause = _request(pooled, "AddressConflict", line, logical_switch="ovn-default", ip_address="10.16.0.101")
+    assert cause.facts.get("holder") == holder
+
+
+def test_a_subnet_without_a_status_is_the_cause(pooled: ChangedCluster) -> None:
+    pooled.add_object("Subnet", {"metadata": {"name": "new"}, "spec": {"cidrBlock": "10.9.0.0/24"}})
+    cause = _request(pooled, "AddressOutOfRange", logical_switch="new", ip_address="10.9.0.5")
+    assert (cause.key, cause.facts["subnet"]) == ("pod.parent", "new")
+
+
+def test_a_leftover_in_a_list_of_addresses_is_the_cause(pooled: ChangedCluster) -> None:
+    spec = {"subnet": "ovn-default", "namespace": "pooled", "podName": "gone", "ipAddress": "10.16.0.101"}
+    pooled.add_object("IP", {"metadata": {"name": "gone.pooled"}, "spec": spec})
+    cause = _request(pooled, NO_ADDRESS, logical_switch="ovn-default", ip_pool="10.99.0.1,10.16.0.101")
+    assert cause.facts["ip"] == "gone.pooled"
+
+
+def test_the_port_of_a_deleted_pod_has_the_same_address(model: ChangedCluster) -> None:
+    model.set("Logical_Switch_Port", "client.default", addresses="02:00:00:00:00:01 10.16.0.11")
+    model.set_south("Port_Binding", "logical_port=client.default", mac="02:00:00:00:00:01 10.16.0.11")
+    model.delete_object("Pod", "default/client")
+    fail_sandbox(model, "default/server", NO_ARP_REPLY.format("10.16.0.1"))
+    found = findings(model, "default/server")
+    assert found["port.shared_address"].facts["pod"] == "default/client"
+    assert "default/client" in found[SetupFailed.key].evidence
+
+
+def test_a_subnet_that_only_counts_as_full(pooled: ChangedCluster) -> None:
+    for kind, key, parts in (UNBOUND, FULL):
+        patched(kind, key, **parts)(pooled)
+    assert Why("pooled/app").run(pooled.session).findings[0].key == "subnet.counter"
+
+
+def test_a_vip_has_the_address_of_a_running_pod(model: ChangedCluster) -> None:
+    vip = {"spec": {"subnet": "ovn-default"}, "status": {"v4ip": "10.16.0.11"}}
+    model.add_object("Vip", {"metadata": {"name": "twin", **ESTABLISHED}, **vip})
+    patched("IP", "server.default")(model)
+    assert "address.duplicate" in findings(model, "default/server")

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+
+from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.base import AddressHolder
 from ko_tui.backend.access.kinds.ips import IP
@@ -14,16 +16,30 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
-from ko_tui.backend.network.subnets.counters import check_count, check_leaks
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.subnets.counters import LeakedAll, check_count, check_leaks
 from ko_tui.i18n import N_, abbreviate, join, tr
 
 
-def address_use(model: Model, subnet: Subnet) -> Iterator[Finding]:
-    """Yield the wrong counts of a subnet, and then the holders of its addresses by kind. Raises UnreadError."""
-    for check in (check_leaks, check_count):
-        yield from (
-            finding_of(problem, model.namespace) for problem in check(model, ObjectAudit.of(subnet), subnet)
-        )
+def explain_shortage(model: Model, refusal: Problem, subnets: Sequence[Subnet]) -> list[Finding]:
+    """Return why some subnets give no address, and who has theirs. Raises UnreadError.
+
+    A leak or a wrong count takes the place of the ``refusal``.
+    """
+    errors = (
+        problem
+        for subnet in subnets
+        for check in (check_leaks, check_count)
+        for problem in check(model, ObjectAudit.of(subnet), subnet)
+    )
+    cause = next(
+        (error for error in errors if isinstance(error, LeakedAll) or error.explains(refusal)), refusal
+    )
+    holders = (finding for subnet in subnets for finding in _holders(model, subnet))
+    return [replace(finding_of(cause, model.namespace), severity=Severity.CRITICAL), *holders]
+
+
+def _holders(model: Model, subnet: Subnet) -> Iterator[Finding]:
     holders = defaultdict(list)
     pods = {pod.key: pod for pod in model.objects(Pod)}
     for item in (item for kind in HOLDER_KINDS.values() for item in model.objects(kind)):

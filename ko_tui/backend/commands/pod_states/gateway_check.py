@@ -19,6 +19,8 @@ from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.network.nodes.devices import missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import kubectl_command
+from ko_tui.backend.network.ports.rows import check_addresses, check_exists
+from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.trace.address_resolution import resolve_address
@@ -84,8 +86,17 @@ class _GatewayCheck:
             localnet = known_bindings(self._model).localnet_of(self._nic.lsp)
             return self._on_physical_network(localnet) if localnet else self._unanswered()
         ping = simulate_verdict(cluster, self._plan(resolution.mac))
-        if pings and ping.flows.verdict is Verdict.DROPPED:
+        is_dropped = ping.flows.verdict is Verdict.DROPPED
+        if pings and is_dropped:
             return self._dropped(ping)
+        if note := self._port_problem():
+            return note
+        if is_dropped:
+            loss = self._dropped(ping)
+            why = tr(
+                "OVN responds to ARP, which this check uses, but a ping is lost. {why}", why=loss.evidence
+            )
+            return self._note(why, tr("Check the node: ko-tui why node/{node}", node=self._nic.node))
         return self._note(
             tr(
                 "The logical flows do not drop it now. The OpenFlow of {node} was not checked.",
@@ -93,6 +104,14 @@ class _GatewayCheck:
             ),
             tr("Check the node: ko-tui why node/{node}", node=self._nic.node),
         )
+
+    def _port_problem(self) -> Finding | None:
+        """Return a problem of the port that can take the reply elsewhere."""
+        subject = Nic.of(self._nic)
+        for problem in (*check_addresses(self._model, subject), *check_exists(self._model, subject)):
+            finding = finding_of(problem, self._model.namespace)
+            return self._note(tr("{text}.", text=finding.title), finding.next_step)
+        return None
 
     def _plan(self, mac: str) -> TracePlan:
         request = TraceRequest(self._nic.key, self._gateway, dst_mac=mac)

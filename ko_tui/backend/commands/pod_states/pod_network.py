@@ -27,7 +27,7 @@ from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import NODES, PODS, NotFoundError
-from ko_tui.backend.commands.pod_states.address_use import address_use
+from ko_tui.backend.commands.pod_states.address_use import explain_shortage
 from ko_tui.backend.commands.pod_states.gateway_check import failed_gateway_check
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
@@ -66,7 +66,7 @@ from ko_tui.backend.network.subnets.refusals.check import RefusedByIpam, awaited
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed, check_plugin
 from ko_tui.backend.network.subnets.refusals.pools import FullPool
 from ko_tui.backend.network.subnets.refusals.providers import requested_providers, unusable_providers
-from ko_tui.backend.network.subnets.refusals.subject import PendingPod, subnet_names
+from ko_tui.backend.network.subnets.refusals.subject import NO_ADDRESS, PendingPod, subnet_names
 from ko_tui.backend.network.subnets.refusals.subnets import NoSubnet, UnusableSubnet, lacking_subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, english, join, tr
@@ -377,7 +377,7 @@ def _explained(
     steps = [step]
     model = current_model(cluster)
     if step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
-        steps = read_or([], _refusal_steps, model, pod, messages.failure) or steps
+        steps = read_or([], _refusal_steps, model, pod, messages.errors) or steps
     elif step.key in _PLUGIN_STEPS and not pod.ip:
         steps = [read_or(None, _plugin_step, model, pod, messages) or step]
     elif step.key == Unbound.key:
@@ -392,17 +392,17 @@ def _explained(
     return [*steps, *notes, *_last_message(cluster, pod, component, messages)]
 
 
-def _refusal_steps(model: Model, pod: Pod, error: str) -> list[Finding]:
+def _refusal_steps(model: Model, pod: Pod, errors: Sequence[str]) -> list[Finding]:
     """Return why the controller refuses a pod and, if addresses are scarce, who has them. Raises UnreadError."""
-    refusal = find_refusal(model, PendingPod.of(pod), pod, error)
+    refusal = find_refusal(model, PendingPod.of(pod), pod, *errors)
     if refusal is None:
         return []
-    steps = [finding_of(refusal, model.namespace)]
-    if type(refusal) in (SubnetFull, FullPool, RefusedByIpam):
+    if type(refusal) in (SubnetFull, FullPool) or (
+        type(refusal) is RefusedByIpam and NO_ADDRESS in errors[0]
+    ):
         with suppress(UnreadError):
-            for subnet in awaited_subnets(model, pod):
-                steps += address_use(model, subnet)
-    return steps
+            return explain_shortage(model, refusal, awaited_subnets(model, pod))
+    return [finding_of(refusal, model.namespace)]
 
 
 def _plugin_step(model: Model, pod: Pod, messages: ComponentMessages) -> Finding | None:

@@ -64,7 +64,8 @@ def connection_steps(
         *needs.dns(traced.check("dns"), for_probe=probe),
         *needs.ways_out(for_probe=probe),
     ]
-    results = follow_connections(cluster, [each.request for each in needed], cancel)
+    unowned = [each.request.destination for each in needed if each.purpose != "dns"]
+    results = follow_connections(cluster, [each.request for each in needed], cancel, unowned)
     followed = [
         _followed(cluster, each, result, cancel, probe=probe)
         for each, result in zip(needed, results, strict=True)

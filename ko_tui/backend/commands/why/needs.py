@@ -18,6 +18,8 @@ from ko_tui.backend.commands.status.connections import TargetCheck
 from ko_tui.backend.commands.status.tracing import MAX_SERVERS, cluster_dns, dns_servers
 from ko_tui.backend.commands.trace.resolver import name_servers
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
@@ -85,8 +87,7 @@ class PodNeeds:
     def _name_server(self, traced: TargetCheck) -> Endpoint | None:
         pod = self._pod
         services = [end for end in self._endpoints if end.kind == "service"]
-        is_by_kubelet = self._cluster.live and not pod.vm and not is_address(pod.resolver)
-        servers = read_or((), name_servers, self._cluster, pod) if is_by_kubelet else ()
+        servers = given_name_servers(current_model(self._cluster), pod)
         address = next(iter(servers), pod.resolver)
         if is_address(address):
             return next(
@@ -104,6 +105,13 @@ class PodNeeds:
         is_physical = bool(subnet.spec.vlan and not subnet.spec.logical_gateway if subnet else nic.vlan)
         request = TraceRequest(nic.key, destination, protocol, port, engine="local")
         return NeededConnection(purpose, nic, request, is_physical)
+
+
+@fact("resolv.conf")
+def given_name_servers(model: Model, pod: Endpoint) -> Sequence[str]:
+    """Return the name servers that the kubelet chooses for a pod; none if its spec has one, or they cannot be read."""
+    is_by_kubelet = model.cluster.live and not pod.vm and not is_address(pod.resolver)
+    return read_or((), name_servers, model.cluster, pod) if is_by_kubelet else ()
 
 
 def _can_send(nic: Endpoint, address: str) -> bool:

@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
+from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.source import SUBNETS, Cancel, UnknownNameError
@@ -45,7 +46,7 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.commands.whois.query import Whois, WhoisResult, whois
 from ko_tui.backend.commands.why.connections import connection_steps
-from ko_tui.backend.commands.why.needs import PodNeeds
+from ko_tui.backend.commands.why.needs import PodNeeds, given_name_servers
 from ko_tui.backend.commands.why.records import differing_records
 from ko_tui.backend.commands.why.vm import explain_stopped, with_guest
 from ko_tui.backend.model.checks import check_subjects
@@ -68,19 +69,27 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
+from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
+from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.selected_pods import why_empty
 from ko_tui.backend.network.subjects import service_subjects
+from ko_tui.backend.network.subnets.addresses import shared_addresses
+from ko_tui.backend.network.subnets.counters import SubnetFull
 from ko_tui.backend.network.subnets.manifests import check_applied_subnets
+from ko_tui.backend.network.subnets.refusals.check import Refused
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.network.subnets.refusals.providers import check_own_subnets
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
+from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
@@ -88,6 +97,7 @@ from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.short_names import is_shortened, matching_names
 from ko_tui.util.suggestions import did_you_mean
 
+_UNEXPLAINED_STEPS = (Missing.key, "pod.written", Refused.key, SetupFailed.key, Unbound.key, "pod.started")
 _SHOWN_AS_STEPS = (RowState.OTHER_CNI.key, UNVERIFIED, *POD_KEYS.values())
 
 
@@ -298,6 +308,7 @@ def explain_network(
     """Return the steps to a pod's network and, if all are done, the problems behind ``pods`` and its connections."""
     if cluster.live and nic.lsp and nic.phase == "Running":
         prefetch_for_pods(cluster, cancel)
+        cluster.pool.submit(given_name_servers, current_model(cluster), nic)
         cluster.pool.submit(
             lambda: target_backends(cluster, inventory_on(cluster, nic.node, cancel).endpoints)
         )
@@ -307,6 +318,7 @@ def explain_network(
         report = Report(_title(nic, later) or report.title, [*report.checks, *later])
     else:
         report.checks += findings_of(_other_problems, cluster, nic, report.checks, cancel)
+        report.checks.sort(key=lambda check: check.key == "pod.log")
     report = with_guest(cluster, nic, report)
     return Report(report.title, [_with_cluster_flags(cluster, check) for check in report.checks])
 
@@ -314,27 +326,40 @@ def explain_network(
 def _other_problems(
     cluster: Cluster, nic: Endpoint, steps: Sequence[Finding], cancel: Cancel | None
 ) -> Iterator[Finding]:
-    """Yield what else may explain a missing step: differing records, and for a new pod its node and its subnets."""
+    """Yield what else may explain a missing step: the other problems of the pod and of all that it depends on."""
     nics = (nic, *nic.attached)
-    yield from differing_records(current_model(cluster), nics)
-    if (
-        any(step.key in (SetupFailed.key, "pod.started", Unbound.key) for step in steps)
-        and nic.phase == "Pending"
-    ):
-        checks = FewEndpoints(
-            cluster, nics, _inventory_around(cluster, nic, cancel), enters_pods=False
-        ).check()
-        shown = {step.key for step in steps if step.severity not in PASSED}
-        problems = dict.fromkeys(problem for each in nics for problem in checks.problems.inherited(each))
-        faults = (item for item in problems if item.severity is not Severity.INFO and item.key not in shown)
-        yield from cluster_findings(faults, checks.result.causes, checks.namespace)
+    model = current_model(cluster)
+    yield from differing_records(model, nics)
+    shown = {step.key for step in steps if step.severity not in PASSED}
+    if nic.phase != "Pending" or shown.isdisjoint(_UNEXPLAINED_STEPS) or "pod.component" in shown:
+        return
+    checks = FewEndpoints(cluster, nics, _inventory_around(cluster, nic, cancel), enters_pods=False).check()
+    lookups = (checks.problems.own, checks.problems.inherited)
+    problems = [problem for lookup in lookups for each in nics for problem in lookup(each)]
+    objects = [
+        PendingPod.named(Pod, nic.pod_key),
+        *(Outlier.named(IP, each.lsp) for each in nics if each.lsp),
+    ]
+    problems += check_subjects(model, objects).problems
+    omitted = {*shown, *_UNEXPLAINED_STEPS, SubnetFull.key}
+    faults = (
+        item
+        for item in dict.fromkeys(problems)
+        if item.severity is not Severity.INFO and item.key not in omitted
+    )
+    yield from cluster_findings(faults, checks.result.causes, checks.namespace)
 
 
-def _manifest_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
-    if pod := model.object(Pod, nic.pod_key):
-        subject = Outlier.of(pod)
-        for check in (check_features, check_applied_subnets, check_own_subnets):
-            yield from (finding_of(problem, model.namespace) for problem in check(model, subject, pod))
+def _object_findings(model: Model, nics: Sequence[Endpoint]) -> list[Finding]:
+    """Return the problems of a pod's annotations and addresses."""
+    problems: list[Problem] = []
+    unread: list[Finding] = []
+    with noting_unread(unread):
+        if pod := model.object(Pod, nics[0].pod_key):
+            for check in (check_features, check_applied_subnets, check_own_subnets):
+                problems += check(model, Outlier.of(pod), pod)
+        problems += (problem for nic in nics for problem in shared_addresses(model, nic))
+    return [*(finding_of(problem, model.namespace) for problem in problems), *unread]
 
 
 def _check_running(
@@ -349,7 +374,7 @@ def _check_running(
     states = dict.fromkeys(state for nic in nics for state in endpoint_findings(nic, checks, traces))
     steps = [
         *_inside_steps(nics, checks),
-        *findings_of(_manifest_findings, current_model(cluster), nics[0]),
+        *findings_of(_object_findings, current_model(cluster), nics),
         *(state for state in states if state.severity not in PASSED and state.key not in _SHOWN_AS_STEPS),
         *findings_of(differing_records, current_model(cluster), nics),
     ]
@@ -357,6 +382,8 @@ def _check_running(
     if not (connections.not_checked or any(step.key == CRASHED for step in steps)):
         needs = PodNeeds(cluster, nics[0], inventory.endpoints)
         steps += findings_of(partial(connection_steps, cluster, needs, connections, cancel, probe=probe))
+    if any(step.facts.get("reason") == NODE_DIFFERS for step in steps):  # its effect on the pod is known now
+        steps = [step for step in steps if step.key != ForeignDrop.key]
     return sorted(steps, key=lambda step: (step.severity not in PASSED, step.severity is Severity.INFO))
 
 
@@ -397,16 +424,17 @@ def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     """Return the verdict on a pod that has been set up; "" if it has no problem."""
     problems = [check for check in checks if check.severity in (Severity.CRITICAL, Severity.WARNING)]
     if problems:
-        return _problem_title(nic, problems)
+        return _problem_title(nic, problems, checks)
     if unknown := next((check for check in checks if check.severity is Severity.UNKNOWN), None):
         return failure_headline(nic, unknown)
     policy = next(filter(is_policy_note, checks), None)
     return tr("{pod}: {cause}", pod=nic.key, cause=policy.title) if policy else _unverified_title(nic, checks)
 
 
-def _problem_title(nic: Endpoint, problems: Sequence[Finding]) -> str:
+def _problem_title(nic: Endpoint, problems: Sequence[Finding], checks: Sequence[Finding]) -> str:
     cause = problems[0]
-    if not nic.attached and any(problem.key == POD_KEYS["gateway"] for problem in problems):
+    has_some_network = nic.attached or any(check.key == "pod.traced" for check in checks)
+    if not has_some_network and any(problem.key == POD_KEYS["gateway"] for problem in problems):
         return failure_headline(nic, cause)
     for target, phrase in TARGET_PHRASES.items():
         if cause.key == POD_KEYS[target]:

@@ -57,14 +57,14 @@ def last_node_warnings(cluster: Cluster) -> list[Event]:
 
 
 @fact("Event")
-def pod_error(model: Model, key: str) -> str:
-    """Return why kube-ovn-controller has failed to set up a pod, or ""."""
+def pod_errors(model: Model, key: str) -> tuple[str, ...]:
+    """Return ``ComponentMessages.errors`` of kube-ovn-controller for a pod."""
     pod = model.object(Pod, key)
     if pod is None:
-        return ""
+        return ("",)
     messages = ComponentMessages(model.cluster, CONTROLLER, pod)
     cache = model.cluster.cache
-    return cache.get(("pod error", key, pod.uid), lambda: messages.failure, max_age=REREAD_SECONDS).value
+    return cache.get(("pod error", key, pod.uid), lambda: messages.errors, max_age=REREAD_SECONDS).value
 
 
 @fact("Event")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from functools import cached_property, partial
+from itertools import islice
 from operator import itemgetter
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -19,12 +20,15 @@ from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
 LOG_LINES = 2000  # of each log that is searched for the pod
+MAX_CONTEXT = 4  # lines of one attempt
 _ERROR_LINE = regex(r"[EF]\d{4} ")  # klog: severity, then month and day
 _ERROR_MESSAGE = regex(r"[EF]\d{4} [^\]]*\] (.*)")
 # The line with which a work queue ends a failed attempt (Kube-OVN pkg/controller/controller.go).
 _FAILED_ATTEMPT = regex(
     r"""error syncing (?:add(?:/update)? (\w+) )?\\?["']([^"'\\]+)\\?["']: (.*?)(?:, requeuing.*)?$"""
 )
+_ADDRESS_REQUESTS = ("/ip_address", "/mac_address", "/ip_pool")
+_WORDS = regex(r"[\w.:-]*\w")
 _SECONDS_LENGTH = len("2026-01-01T00:00:00")
 
 
@@ -58,6 +62,19 @@ class ComponentMessages:
     def failure(self) -> str:
         """The error that ended the controller's last attempt, from its log or else from an event; "" if none."""
         return failed_attempt(self._lines, "pod", self._pod.key) or self.event
+
+    @property
+    def errors(self) -> tuple[str, ...]:
+        """The :attr:`failure`, and the last errors about the addresses that the pod requests, which lack its name."""
+        pod = self._pod
+        requests = (value for key, value in pod.annotations.items() if key.endswith(_ADDRESS_REQUESTS))
+        addresses = {word for value in requests for word in _WORDS.findall(value.lower())}
+        created = pod.metadata.creation_timestamp[:_SECONDS_LENGTH]
+        errors = (
+            _ERROR_MESSAGE.match(text) for time, text in reversed(self._log) if (time or created) >= created
+        )
+        own = (error[1] for error in errors if error and addresses.intersection(_WORDS.findall(error[1])))
+        return self.failure, *dict.fromkeys(islice(own, MAX_CONTEXT))
 
     @cached_property
     def event(self) -> str:

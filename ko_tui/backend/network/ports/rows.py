@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ko_tui.backend.access.cluster.endpoints import logical_port
+from ko_tui.backend.access.kinds.ips import IP
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.facts.ports import (
     ROUTER_PORTS,
     SWITCH_PORTS,
@@ -14,6 +18,7 @@ from ko_tui.backend.model.facts.ports import (
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
 from ko_tui.i18n import N_
@@ -115,6 +120,12 @@ class SharedAddress(PortProblem, frozen=True):
         return self.address in path.addresses
 
 
+class LeftoverAddress(SharedAddress, frozen=True):
+    title = N_("{address} is also on the port of {pod}, which no longer exists")
+    advice = N_("Find its leftover port and IP object: ko-tui whois {address}")
+    pod: str
+
+
 @Nic.check
 def check_exists(model: Model, nic: Nic) -> Iterator[Problem]:
     """Check that the southbound database has the port, with the MAC address of its pod, VM or node."""
@@ -140,4 +151,15 @@ def check_enabled(model: Model, port: Port) -> Iterator[Problem]:
 def check_addresses(model: Model, port: Port) -> Iterator[Problem]:
     """Check that no other port of the switch has one of its IP or MAC addresses."""
     for address, owners in address_conflicts(model).get(port.port, {}).items():
-        yield SharedAddress(port, address, owners)
+        gone = next((owner for owner in owners if _is_deleted_pod(model, owner)), "")
+        yield LeftoverAddress(port, address, owners, gone) if gone else SharedAddress(port, address, owners)
+
+
+def _is_deleted_pod(model: Model, owner: str) -> bool:
+    """Return whether the owner of a port is a pod that does not exist. Its IP object shows that it is not a VM."""
+    key, _, provider = owner.partition("@")
+    namespace, _, name = key.partition("/")
+    if not name or read_or(True, model.object, Pod, key):
+        return False
+    ip = read_or(None, model.object, IP, logical_port(name, namespace, provider or DEFAULT_PROVIDER))
+    return ip is not None and ip.pod == key and not ip.is_of_vm

@@ -20,6 +20,7 @@ from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier
 from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.subnets.claims import (
@@ -151,6 +152,15 @@ def unusable_addresses(model: Model, nic: Endpoint) -> Iterator[Problem]:
             odd = OddAddress(claim, address, why, claim, layout)
             if problem := _problem_of(model, Outlier.named(IP, nic.lsp), odd):
                 yield problem
+
+
+def shared_addresses(model: Model, nic: Endpoint) -> Iterator[Problem]:
+    """Yield the duplicates between a NIC and a Vip or an EIP. The IP objects are listed only if there is one."""
+    for kind in (kind for kind in HOLDER_KINDS.values() if kind is not IP):
+        for item in read_if_available((), model.objects, kind):
+            if item.subnet == nic.switch and set(map(packed, item.addresses)) & set(map(packed, nic.ips)):
+                for holder in filter(None, (item, model.object(IP, nic.lsp))):
+                    yield from check_assigned(model, Outlier.of(holder), holder)
 
 
 def _is_lasting(model: Model, odd: OddAddress) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
@@ -25,7 +25,7 @@ from ko_tui.backend.network.subnets.claims import (
 )
 from ko_tui.backend.network.subnets.ip_objects import ALLOCATIONS
 from ko_tui.i18n import N_
-from ko_tui.ovn.addresses import AddressRanges, packed
+from ko_tui.ovn.addresses import AddressRanges, in_family, packed
 
 LOW_SHARE = 0.05  # free addresses for each used one
 MIN_LEAKED = 8  # the status of a subnet can miss the last few changes
@@ -47,9 +47,9 @@ _IP_CHANGES = Index(
 
 class SubnetFull(ObjectProblem, frozen=True):
     key = "subnet.full"
-    title = N_("Subnet {name} has no free addresses")
+    title = N_("Subnet {name} has no free {family} addresses")
     many = N_("{count} subnets have no free addresses")
-    evidence = N_("{used} {family} addresses in use")
+    evidence = N_("{used} {family} addresses in use in {cidr}; excludeIps: {excluded}")
     effect = N_("New pods there get no address.")
     advice = N_(
         "Add a subnet, or look for unused addresses. List them: kubectl get ips.kubeovn.io -l "
@@ -57,6 +57,8 @@ class SubnetFull(ObjectProblem, frozen=True):
     )
     family: str
     used: int
+    cidr: str
+    excluded: str
 
 
 class JoinSubnetFull(SubnetFull, frozen=True):
@@ -90,6 +92,13 @@ class Miscounted(ObjectProblem, frozen=True):
     )
     counted: int
     actual: int
+
+    @property
+    def related(self) -> Iterable[str]:
+        return (self.subject.name,)
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, SubnetFull) and other.about == self.about and self.counted > self.actual
 
 
 class LeakedAddresses(ObjectProblem, frozen=True):
@@ -132,11 +141,13 @@ def check_free(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator
         ):
             continue
         is_join = subnet.name == model.flags.node_switch
+        excluded = join_first(in_family(subnet.spec.exclude_ips, version), ", ") or "-"
+        fields = subject, family, int(used), "".join(in_family(subnet.cidrs, version)), excluded
         if free == 0:
-            yield (JoinSubnetFull if is_join else SubnetFull)(subject, family, int(used))
+            yield (JoinSubnetFull if is_join else SubnetFull)(*fields)
             return
         if is_join:
-            yield JoinSubnetNearlyFull(subject, family, int(used), int(free))
+            yield JoinSubnetNearlyFull(*fields, int(free))
 
 
 @ObjectAudit.check_kinds(Subnet)

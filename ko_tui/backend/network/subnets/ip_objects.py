@@ -125,6 +125,11 @@ def _is_kept(model: Model, ip: IP) -> bool:
         return True
     if not ip.name.startswith(f"{ip.spec.pod_name}.{ip.spec.namespace}"):
         return True  # the address of a router port, which in 1.14 has a namespace and no owner
+    return is_kept_for_owner(model, ip)
+
+
+def is_kept_for_owner(model: Model, ip: IP) -> bool:
+    """Return whether an IP object is that of a VM, or of a StatefulSet that exists. Raises UnreadError."""
     if ip.spec.pod_type == "StatefulSet":
         return not is_missing(model, "StatefulSet", ip.pod.rpartition("-")[0])
     return bool(ip.spec.pod_type)

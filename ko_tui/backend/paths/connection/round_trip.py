@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.context_pool import ContextPool
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
-from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.plan import make_plan, plan_between
 from ko_tui.backend.paths.trace.recorded import checked_replay, has_whole_path, recorded_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import (
@@ -24,7 +26,7 @@ from ko_tui.errors import KoError
 
 VERDICT_ERRORS = (NoDestinationMacError, LostAtGatewayError, NoLocalEndpointError, NoCommonFamilyError)
 """The errors of a plan that are a verdict on its connection."""
-_PARALLEL = 4  # connections
+_PARALLEL = 5  # connections
 
 
 def complete_connection(
@@ -42,23 +44,30 @@ def complete_connection(
 
 
 def follow_connections(
-    cluster: Cluster, requests: Sequence[TraceRequest], cancel: Cancel | None
+    cluster: Cluster, requests: Sequence[TraceRequest], cancel: Cancel | None, unowned: Collection[str] = ()
 ) -> list[TraceResult | KoError]:
-    """Return the whole connection or the error of each request. Raises only when cancelled."""
-    plans = [_plan(cluster, request) for request in requests]
+    """Return the whole connection or the error of each request. Raises only when cancelled.
+
+    The ``unowned`` addresses belong to no pod or Service, which saves the search for one.
+    """
+    make = partial(_plan, cluster, unowned)
     follow = partial(_follow, cluster, cancel)
     if not cluster.live:
-        return list(map(follow, plans))
+        return [follow(make(request)) for request in requests]
     from ko_tui.backend.paths.connection.verdict import prefetch_connections  # loads many parsers
 
-    prefetch_connections(cluster, [plan for plan in plans if isinstance(plan, TracePlan)])
     with ContextPool(_PARALLEL, thread_name_prefix="ko-connection") as pool:  # a trace waits for cluster.pool
+        plans = list(pool.map(make, requests))
+        prefetch_connections(cluster, [plan for plan in plans if isinstance(plan, TracePlan)])
         return list(pool.map(follow, plans))
 
 
-def _plan(cluster: Cluster, request: TraceRequest) -> TracePlan | KoError:
+def _plan(cluster: Cluster, unowned: Collection[str], request: TraceRequest) -> TracePlan | KoError:
     try:
-        return make_plan(cluster, request)
+        if request.destination not in unowned:
+            return make_plan(cluster, request)
+        address = Endpoint("address", request.destination, ips=(request.destination,))
+        return plan_between(cluster, request, find_source(cluster, request.source, ""), address)
     except KoError as error:
         return error
 

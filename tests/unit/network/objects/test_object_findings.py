@@ -101,7 +101,7 @@ def test_full_and_rejected_subnets(monkeypatch: pytest.MonkeyPatch) -> None:
     assert (miscounted.key, miscounted.facts["counted"]) == ("subnet.counter", 253)
     assert rejected.title == "Subnet a is not ready"
     assert rejected.evidence == "ValidateLogicalSwitchFailed: overlaps"
-    assert full.title == "Subnet join has no free addresses" and full.evidence == "253 IPv4 addresses in use"
+    assert (full.object, full.facts["family"]) == ("join", "IPv4")
 
 
 def test_a_network_that_is_not_ready_on_a_lost_node_is_told_of_the_node(

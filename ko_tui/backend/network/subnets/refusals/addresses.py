@@ -13,6 +13,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.network.objects.subject import describe_holder
 from ko_tui.backend.network.subnets.claims import holders_of
+from ko_tui.backend.network.subnets.ip_objects import is_kept_for_owner
 from ko_tui.backend.network.subnets.refusals.pools import FullPool
 from ko_tui.backend.network.subnets.refusals.subject import CONFLICT, NO_ADDRESS, OUT_OF_RANGE, Refusal
 from ko_tui.i18n import N_, join, tr
@@ -67,8 +68,9 @@ class AddressKept(AddressTaken, frozen=True):
 
 
 class AddressLeftOver(AddressTaken, frozen=True):
+    title = N_("Address {name} is assigned to {holder}, which no longer exists")
     advice = N_(
-        "That pod no longer exists. Choose another address, or release this one ({interrupts_address}): kubectl"
+        "Choose another address, or release this one ({interrupts_address}): kubectl"
         " delete ips.kubeovn.io {ip}"
     )
 
@@ -128,6 +130,8 @@ class AddressRequest(NamedTuple):
         if len(entries) == 1:
             yield from self.check_addresses(entries[0])
         elif all(reasons := list(map(self._why_unusable, entries))):
+            problems = (problem for entry in entries for problem in self.check_addresses(entry))
+            yield from (problem for problem in problems if isinstance(problem, AddressLeftOver))
             yield ListUnavailable(self.subject, join("; ", reasons), self.annotation)
 
     def check_unused(self, address: str) -> Iterator[AddressTaken]:
@@ -140,9 +144,9 @@ class AddressRequest(NamedTuple):
                 yield self._conflict_with(item)(self.subject, address, item.pod, item.name, self.annotation)
 
     def _conflict_with(self, ip: IP) -> type[AddressTaken]:
-        if ip.spec.pod_type:
-            return AddressKept
-        return AddressTaken if self.model.object(Pod, ip.pod) else AddressLeftOver
+        if self.model.object(Pod, ip.pod):
+            return AddressTaken
+        return AddressKept if is_kept_for_owner(self.model, ip) else AddressLeftOver
 
     def _why_unusable(self, entry: str) -> str:
         for address in filter(is_plain_address, split_addresses(entry)):

@@ -16,7 +16,7 @@ from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.facts.events import pod_error
+from ko_tui.backend.model.facts.events import pod_errors
 from ko_tui.backend.model.facts.pod_events import awaits_controller
 from ko_tui.backend.model.facts.pod_messages import controller_errors, failed_attempt
 from ko_tui.backend.model.model import Model
@@ -24,7 +24,8 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.network.subnets.refusals.addresses import AddressRequest
+from ko_tui.backend.network.subnets.claims import holders_of
+from ko_tui.backend.network.subnets.refusals.addresses import AddressRequest, AddressTaken
 from ko_tui.backend.network.subnets.refusals.annotations import (
     MissingObject,
     invalid_annotations,
@@ -63,6 +64,7 @@ from ko_tui.ovn.addresses import is_plain_address, parse_networks
 from ko_tui.util.regex import regex
 
 _NOT_FOUND = regex(r'(\w+)\.kubeovn\.io "([^"]+)" not found')
+_RESERVED = regex(r"\b(?:ip|mac) (\S+) has been allocated to (?:pod |\[)([^\]\n]+)\]?")  # pkg/ipam/subnet.go
 _NO_SWITCH = regex(r'not found logical switch "([^"]+)"')
 
 
@@ -76,12 +78,25 @@ class Refused(Refusal, frozen=True):
 class RefusedByIpam(Refused, frozen=True):
     """The error is one word, which has several causes."""
 
-    evidence = N_("no cause was found in the objects; {counts}")
+    evidence = N_("no cause was found in the objects. {seen}")
     advice = N_(
         "Read the lines before this error: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=2000"
     )
     errors = (NO_ADDRESS, CONFLICT, OUT_OF_RANGE)
-    counts: str
+    seen: str
+
+
+class ReservedInMemory(Refusal, frozen=True):
+    key = AddressTaken.key
+    title = N_("kube-ovn-controller still reserves {address} for {holder}, but no IP object has it")
+    evidence = N_("Log of kube-ovn-controller: {line}")
+    advice = N_(
+        "Choose another address. If {holder} does not use it, a restart frees it ({interrupts_controller}): kubectl "
+        "rollout restart -n {namespace} deployment kube-ovn-controller"
+    )
+    address: str
+    holder: str
+    line: str
 
 
 class RefusedJoin(Refused, frozen=True):
@@ -115,7 +130,7 @@ def check_request(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Pr
         NETWORK_ANNOTATIONS
     )
     if awaits_controller(pod) and not is_of_other_cni:
-        problem = find_refusal(model, subject, pod, pod_error(model, pod.key))
+        problem = find_refusal(model, subject, pod, *pod_errors(model, pod.key))
         if isinstance(problem, Refusal):
             yield problem
 
@@ -126,10 +141,11 @@ def _subnet_error(model: Model, name: str) -> str:
     return failed_attempt(controller_errors(model.cluster), "subnet", name)
 
 
-def find_refusal(model: Model, subject: ObjectSubject, pod: Pod, error: str) -> Problem | None:
+def find_refusal(model: Model, subject: ObjectSubject, pod: Pod, error: str, *context: str) -> Problem | None:
     """Return why the controller does not set up a pod; None if neither its ``error`` nor the objects show a reason.
 
-    The error decides among the reasons in the objects. Raises UnreadError if it finds none and a read has failed.
+    The error decides among the reasons in the objects. ``context`` has the errors that led to it.
+    Raises UnreadError if it finds none and a read has failed.
     """
     unread = None
     for check in _object_checks(model, subject, pod):
@@ -138,18 +154,33 @@ def find_refusal(model: Model, subject: ObjectSubject, pod: Pod, error: str) -> 
                 return problem
         except UnreadError as failure:
             unread = failure
+    if CONFLICT in error and (reserved := read_or(None, _reserved_in_memory, model, subject, pod, context)):
+        return reserved
     if error:
-        return _refusal_in_error(model, subject, pod, error)
+        return _refusal_in_error(model, subject, pod, error, context)
     if unread:
         raise unread
     return None
+
+
+def _reserved_in_memory(
+    model: Model, subject: ObjectSubject, pod: Pod, context: Sequence[str]
+) -> Refusal | None:
+    """Return the address that the controller logs as allocated, if no object has it. Raises UnreadError."""
+    logged = _RESERVED.search("\n".join(context))
+    subnets = [subnet.name for subnet in awaited_subnets(model, pod)]
+    if logged is None or any(holders_of(model, logged[1], subnets)):
+        return None
+    return ReservedInMemory(subject, logged[1], logged[2], logged[0])
 
 
 def _is_confirmed(problem: Problem, error: str) -> bool:
     return problem.is_confirmed_by(error) if isinstance(problem, Refusal) else NO_ADDRESS in error
 
 
-def _refusal_in_error(model: Model, subject: ObjectSubject, pod: Pod, error: str) -> Refusal:
+def _refusal_in_error(
+    model: Model, subject: ObjectSubject, pod: Pod, error: str, context: Sequence[str]
+) -> Refusal:
     subnet = pod.ovn_annotation("logical_switch") if "NoSubnet" in error else ""
     if switch := _NO_SWITCH.search(error):
         subnet = switch[1]
@@ -162,7 +193,12 @@ def _refusal_in_error(model: Model, subject: ObjectSubject, pod: Pod, error: str
             variant = CreatedLate if read_or(None, find_named, model, kind, missing[2]) else NotFound
             return variant(subject, name, missing[2], error)
     counts = read_or("", _free_addresses, model, pod)
-    refusals = (RefusedByIpam(subject, error, counts), RefusedJoin(subject, error), Refused(subject, error))
+    logged = tr("Log of kube-ovn-controller: {line}", line=" | ".join(reversed(context))) if context else ""
+    refusals = (
+        RefusedByIpam(subject, error, logged or counts),
+        RefusedJoin(subject, error),
+        Refused(subject, error),
+    )
     return next(refusal for refusal in refusals if refusal.is_confirmed_by(error))
 
 

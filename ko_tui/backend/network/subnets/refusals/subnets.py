@@ -15,7 +15,7 @@ from ko_tui.backend.network.objects.links import is_missing
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.subnets.counters import check_free
 from ko_tui.backend.network.subnets.refusals.annotations import MissingObject
-from ko_tui.backend.network.subnets.refusals.subject import NO_ADDRESS, Refusal, subnet_names
+from ko_tui.backend.network.subnets.refusals.subject import NO_ADDRESS, OUT_OF_RANGE, Refusal, subnet_names
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import parse_networks
 
@@ -41,7 +41,8 @@ class MissingSubnet(MissingObject, frozen=True):
 class UnusableSubnet(Refusal, frozen=True):
     key = "pod.parent"
     effect = N_("No pod in this subnet gets a network.")
-    errors: ClassVar[tuple[str, ...]] = ("not found logical switch", "NoSubnet", NO_ADDRESS)
+    # For a fixed address, the controller reports the error of the last subnet that it has tried.
+    errors: ClassVar[tuple[str, ...]] = ("not found logical switch", "NoSubnet", NO_ADDRESS, OUT_OF_RANGE)
     subnet: str
 
     @property
@@ -61,6 +62,12 @@ class UnreadySubnet(UnusableSubnet, frozen=True):
     title = N_("Subnet {subnet} is not ready: {why}")
     advice = N_("Correct the Subnet. kube-ovn-controller then sets up the pod automatically.")
     why: str
+
+
+class UnhandledSubnet(UnusableSubnet, frozen=True):
+    title = N_("kube-ovn-controller has not set up Subnet {subnet}")
+    evidence = N_("it has no status")
+    advice = N_("Check the subnet: ko-tui why subnet {subnet}")
 
 
 class AllPooled(UnusableSubnet, frozen=True):
@@ -95,6 +102,8 @@ def unready_subnets(model: Model, subject: ObjectSubject, subnets: Sequence[Subn
                 yield MissingParent(subject, subnet.name, kind, name)
         if subnet.failed_condition:
             yield UnreadySubnet(subject, subnet.name, subnet.unready_reason)
+        elif not subnet.raw.status:
+            yield UnhandledSubnet(subject, subnet.name)
 
 
 def full_subnets(model: Model, subject: ObjectSubject, subnets: Sequence[Subnet]) -> Iterator[Problem]:
