@@ -93,7 +93,7 @@ def test_full_and_rejected_subnets(monkeypatch: pytest.MonkeyPatch) -> None:
         "reason": "ValidateLogicalSwitchFailed",
         "message": "overlaps",
     }
-    rejected, full, miscounted = found(
+    rejected, miscounted, full = found(
         monkeypatch,
         subnets__a={"spec": {"protocol": "IPv4"}, "status": {"conditions": [failed]}},
         subnets__join={"spec": {"protocol": "Dual"}, "status": {"v4availableIPs": "0", "v4usingIPs": "253"}},
@@ -101,7 +101,7 @@ def test_full_and_rejected_subnets(monkeypatch: pytest.MonkeyPatch) -> None:
     assert (miscounted.key, miscounted.facts["counted"]) == ("subnet.counter", 253)
     assert rejected.title == "Subnet a is not ready"
     assert rejected.evidence == "ValidateLogicalSwitchFailed: overlaps"
-    assert (full.object, full.facts["family"]) == ("join", "IPv4")
+    assert (full.object, full.facts["used"], full.facts["caused_by"]) == ("join", 253, miscounted.key)
 
 
 def test_a_network_that_is_not_ready_on_a_lost_node_is_told_of_the_node(
