@@ -154,7 +154,7 @@ class Model:
         self._is_fresh = is_fresh
         self._facts: dict[_Call, Any] = {}
         self._requested: dict[str, set[str]] = defaultdict(set)  # the keys of single objects, by kind
-        self._is_narrow = is_narrow
+        self.is_narrow = is_narrow
         self._stores: dict[str, ObjectStore[Any]] = {}
         self._indexes: dict[Index[Any], _IndexContents] = {}
         self._read_columns: dict[str, set[tuple[str, ...]]] = defaultdict(set)  # by table
@@ -215,7 +215,7 @@ class Model:
         """Return :meth:`max_age` for the output of a command on a node. A model of the whole cluster reads it again."""
         if self.budget is not None and node in self.budget.kept:
             return inf
-        return self.max_age(usual) if self._is_narrow else THIS_QUESTION
+        return self.max_age(usual) if self.is_narrow else THIS_QUESTION
 
     def central_max_age(self, read: str, usual: float) -> float:
         """Return :meth:`max_age` for a read in ovn-central; see ``Budget.due``."""
@@ -284,7 +284,7 @@ class Model:
 
     def has_all(self, kind: str) -> bool:
         """Return whether the whole kind is listed anyway, so that an index of it costs no request."""
-        return not self._is_narrow or kind in self._stores or len(self._requested[kind]) > MAX_GETS
+        return not self.is_narrow or kind in self._stores or len(self._requested[kind]) > MAX_GETS
 
     def object(self, kind: type[ObjectT], key: str) -> ObjectT | None:
         """Return the object ``namespace/name`` or ``name``, or None."""

@@ -7,12 +7,14 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import with_logged
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import DaemonProblem
 from ko_tui.backend.model.unread import read_or
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.logs.ending import Failure
@@ -39,3 +41,12 @@ def with_pod_log(model: Model, finding: Finding, component: str, pods: Sequence[
 
     logged = read_or(None, logged_error, model, component, pods[0].name, ()) if pods else None
     return with_logged(replace(finding, evidence=""), [logged]) if logged else finding
+
+
+def controller_error(model: Model, item: TypedObject) -> str:
+    """Return a sentence with the last error of kube-ovn-controller about an object; "" if none can be read."""
+    from ko_tui.backend.model.facts.logged_errors import failed_syncs, queue_name
+
+    errors = None if model.cluster.is_past else read_or(None, failed_syncs, model)
+    error = errors and errors.get((queue_name(item.kind), item.key))
+    return tr("Log of kube-ovn-controller: {line}", line=error) if error else ""

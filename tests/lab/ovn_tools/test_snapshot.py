@@ -74,6 +74,9 @@ class LocalCluster:
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
         raise NotFoundError(f"no {resource.plural} {name} here")
 
+    def logs(self, pod: PodRef, **options: Any) -> bytes:
+        return b""
+
     def close(self) -> None:
         """Nothing to close."""
 

@@ -149,6 +149,16 @@ def log_errors(cluster: ChangedCluster, minutes: Sequence[int], ready_minutes: i
     cluster.set_log(pod.name, "".join(f"{time} {time}|00001|{text}\n" for time in times for text in texts))
 
 
+def repeat_error(
+    cluster: ChangedCluster, pod: str, text: str = "something new", minutes: Sequence[int] = (3, 2, 0)
+) -> None:
+    """Let a ready pod of Kube-OVN log an error so many minutes ago."""
+    ready = [{"type": "Ready", "status": "True"}]
+    cluster.edit_object("Pod", f"kube-system/{pod}", lambda item: item["status"].update(conditions=ready))
+    times = (utc_time(cluster_now(cluster.session) - 60 * ago) for ago in minutes)
+    cluster.set_log(pod, "".join(f"{time} E0112 07:00:30.000000 7 a.go:1] {text}\n" for time in times))
+
+
 def use_real_rules(cluster: ChangedCluster, flushed: str = "", forwarding: str = "on") -> None:
     """Give the node the iptables rules of a real one, without those of the chain ``flushed``."""
     lines = (Path(__file__).parents[2] / "fixtures/real/node/iptables-save.txt").read_text().splitlines()
@@ -171,6 +181,7 @@ EXAMPLES = [
     Example(foreign_flows.ForeignDrop, NODE, _add_drop_flow("0x0"), pod="default/web-1"),
     Example(foreign_flows.DropWithoutRow, NODE, _add_drop_flow("0x1234")),
     Example(logs.KeepsLogging, NODE, partial(log_errors, minutes=(3, 2, 1))),
+    Example(logs.RepeatsError, NODE, lambda cluster: repeat_error(cluster, cluster.session.cni(NODE).name)),
     Example(logs.LoggedEarlier, NODE, partial(log_errors, minutes=(50, 40, 30))),
     Example(conditions.NotReady, NODE, _condition("Ready", "Unknown"), *_TO_POD),
     Example(conditions.UnderPressure, NODE, _condition("MemoryPressure", "True")),

@@ -62,6 +62,8 @@ def why_not_running(pod: KubeObject) -> str:
 
     For example: ``CrashLoopBackOff after 37 restarts, the last ended with OOMKilled (137)``.
     """
+    if (scheduled := Pod(pod).condition("PodScheduled")) and not scheduled.is_true:
+        return tr("not scheduled")
     for container in Pod(pod).container_statuses:
         if container.state != "running":
             return describe_container(container)

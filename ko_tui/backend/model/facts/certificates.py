@@ -19,6 +19,8 @@ from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 
 WARNING_SECONDS = 30 * 86400
+MIN_WARNING_SECONDS = 14 * 86400
+SHORT_LIFETIME = 7 * 86400  # a shorter one implies automatic renewal
 TIMEOUT = 8.0  # seconds
 RENEW = N_(
     "Renew it in the Secret kube-ovn-tls. Until then, keep the pods of Kube-OVN running: open connections still work."
@@ -46,7 +48,9 @@ class Certificate(NamedTuple):
     @property
     def due_at(self) -> float:
         """When its renewal is overdue. cert-manager renews when a third of the lifetime is left."""
-        return self.ends_at - min(WARNING_SECONDS, (self.ends_at - self.starts_at) / 4)
+        lifetime = self.ends_at - self.starts_at
+        minimum = MIN_WARNING_SECONDS if lifetime >= SHORT_LIFETIME else 0
+        return self.ends_at - max(minimum, min(WARNING_SECONDS, lifetime / 4))
 
 
 def overdue_certificates(cluster: Cluster, container: PodRef) -> list[Certificate]:

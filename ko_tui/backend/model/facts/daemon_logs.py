@@ -82,10 +82,16 @@ def read_daemon_logs(cluster: Cluster, subject: str) -> dict[str, list[LogLine]]
 
 
 def read_log(
-    cluster: Cluster, container: PodRef, daemon: str = "", *, previous: bool = False, tail: int = TAIL
+    cluster: Cluster,
+    container: PodRef,
+    daemon: str = "",
+    *,
+    previous: bool = False,
+    tail: int = TAIL,
+    timeout: float | None = None,
 ) -> list[LogLine]:
     """Return the last lines of a container's log, or of that of its previous run. Raises a ClusterError."""
-    log = cluster.source.logs(container, tail=tail, timestamps=True, previous=previous)
+    log = cluster.source.logs(container, tail=tail, timestamps=True, previous=previous, timeout=timeout)
     return [_parse_line(daemon, line) for line in log.decode("utf-8", "replace").splitlines()]
 
 

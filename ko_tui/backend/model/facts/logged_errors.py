@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 
 from msgspec.structs import replace
@@ -24,6 +24,7 @@ from ko_tui.backend.model.facts.pod_failures import (
     recent_error,
     with_details,
 )
+from ko_tui.backend.model.facts.pod_messages import controller_errors
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import LoggedError
 from ko_tui.backend.model.shared_facts import log_fact
@@ -31,9 +32,16 @@ from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, english, join, tr
 from ko_tui.ovn.explain.logs.ending import Failure, LogEnding
+from ko_tui.util.regex import regex
 
 MAX_QUOTED = 300  # characters of a log line or an event
+WRITE_CONFLICT = "the object has been modified"
 MAX_PODS = 3  # whose logs are read for one problem
+_GATEWAY_REPLIED = regex(
+    r"network ready after \d\d? ping"
+)  # older releases also log this after 200 lost pings
+# Kube-OVN 1.16, pkg/controller/controller.go: a verb, the kind in words, the key, and the error.
+_FAILED_SYNC = regex(r'error syncing \S+ ([\w ]+) "([^"]+)": (.*?)(?:, requeuing.*)?$')
 _COMPONENTS = {daemon: name for name, daemons in DAEMONS_WITH_FILES.items() for daemon in daemons} | {
     "ovn-controller": OVS,
     "kube-ovn-leader-checker": CENTRAL,
@@ -57,6 +65,23 @@ def logged_error(model: Model, daemon: str, place: str, failures: tuple[Failure,
                 return error
             errors.append(error)
     return max(errors, key=lambda error: bool(error.line), default=None)
+
+
+@fact("logs")
+def failed_syncs(model: Model) -> Mapping[tuple[str, str], str]:
+    """Return the last error of kube-ovn-controller for each :func:`queue_name` and key, except write conflicts."""
+    lines = (
+        line.replace('\\"', '"') for line in controller_errors(model.cluster) if WRITE_CONFLICT not in line
+    )
+    return {
+        (queue_name(sync[1]), sync[2]): quoted(sync[3])
+        for sync in filter(None, map(_FAILED_SYNC.search, lines))
+    }
+
+
+def queue_name(kind: str) -> str:
+    """Return what a kind such as IptablesFIPRule shares with its name in the log, "iptables fip"."""
+    return kind.lower().replace(" ", "").removesuffix("rule")
 
 
 def _error_in_pod(model: Model, pod: Pod, daemon: str, failures: Sequence[Failure]) -> LoggedError | None:
@@ -123,9 +148,9 @@ def _meaning(ending: LogEnding) -> LoggedError:
     """Return an error without its evidence. Advice that leads back to the status is left out."""
     message = ending.message
     if message is None:
-        return LoggedError("", _quoted(ending.line))
+        return LoggedError("", quoted(ending.line))
     advice = "" if english(message.next_step).endswith("ko-tui status") else message.next_step
-    return LoggedError("", _quoted(ending.line), message.key, message.cause, advice)
+    return LoggedError("", quoted(ending.line), message.key, message.cause, advice)
 
 
 def describe_pod(pod: FailedPod) -> LoggedError:
@@ -138,7 +163,26 @@ def describe_pod(pod: FailedPod) -> LoggedError:
             node=pod.node,
         )
         logged = LoggedError("", logged.line, cause=tr("It ran out of memory."), advice=advice)
+    elif pod.hangs:
+        logged = _hang(pod, logged.line)
     return replace(logged, evidence=join(" ", filter(None, (logged.cause, *_pod_evidence(pod)))))
+
+
+def _hang(pod: FailedPod, line: str) -> LoggedError:
+    """Source of the order of the steps: Kube-OVN 1.16, cmd/daemon/cniserver.go and pkg/daemon/controller_linux.go."""
+    cause = tr(
+        "It hangs during start-up: its log stops without an error, and the kubelet kills it when its probe fails."
+    )
+    if not _GATEWAY_REPLIED.search(line):
+        return LoggedError("", line, cause=cause)
+    advice = tr(
+        "Its next steps use the API server, iptables, ipset, and NetworkManager over D-Bus. "
+        "Check which of them blocks on {node}.",
+        node=pod.node,
+    )
+    return LoggedError(
+        "", line, cause=join(" ", (cause, tr("Its last step, the gateway check, passed."))), advice=advice
+    )
 
 
 def _pod_evidence(pod: FailedPod) -> Iterator[str]:
@@ -151,23 +195,23 @@ def _pod_evidence(pod: FailedPod) -> Iterator[str]:
     name = f"{pod.name}[{pod.container}]" if pod.container else pod.name
     yield tr("{pod}: {state}.", pod=name, state=pod.state)
     if pod.event:
-        yield tr("Kubernetes: {text}", text=_quoted(pod.event))
+        yield tr("Kubernetes: {text}", text=quoted(pod.event))
     if pod.unread:
         yield tr("Its log could not be read: {why}", why=pod.unread)
     elif (
-        ending and pod.failure != "not_created" and not (ending.message and ending.line in _quoted(pod.event))
+        ending and pod.failure != "not_created" and not (ending.message and ending.line in quoted(pod.event))
     ):
-        label = N_("Last log line: {line}") if ending.is_last else N_("Last error in its log: {line}")
-        yield tr(N_("Log: {line}") if ending.message else label, line=_quoted(ending.line))
+        label = N_("Log: {line}") if ending.has_error else N_("Last log line: {line}")
+        yield tr(label, line=quoted(ending.line))
         yield from _context(ending)
 
 
 def _context(ending: LogEnding) -> Iterator[str]:
     if ending.context:
-        yield tr("(Also logged: {lines})", lines=" | ".join(map(_quoted, ending.context)))
+        yield tr("(Also logged: {lines})", lines=" | ".join(map(quoted, ending.context)))
 
 
-def _quoted(text: str) -> str:
+def quoted(text: str) -> str:
     """Return a text on one line. Of a long one, the start and the end are kept: an error ends with its cause."""
     text = " ".join(text.split())
     half = MAX_QUOTED // 2

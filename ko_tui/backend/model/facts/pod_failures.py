@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.components import OVS
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, describe_container
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER, describe_container
 from ko_tui.backend.access.kinds.containers import ContainerStatus
 from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.pods import Pod
@@ -32,6 +32,12 @@ POD_EVENT_REASONS = ("Unhealthy", "FailedMount", "FailedCreatePodSandBox", "Fail
 DAEMONS_WITH_FILES = {
     CENTRAL: ("ovsdb-server-nb", "ovsdb-server-sb", "ovn-northd"),
     OVS: ("ovs-vswitchd", "ovsdb-server"),
+}
+_KILLED = (137, 143)  # the exit codes after SIGKILL and SIGTERM
+# What a program logs once it serves its probes, in lower case (Kube-OVN 1.16, cmd/daemon and cmd/controller).
+_STARTED = {
+    CNI: ("start daemon controller", "started workers"),
+    CONTROLLER: ("leader lease", "starting workers"),
 }
 _CREATING = ("", "ContainerCreating", "PodInitializing")
 _LOG_IS_GONE = (
@@ -57,6 +63,8 @@ class FailedPod(Struct, frozen=True):
     is_previous: bool = False  # the failure is in the log of the previous run
     has_previous: bool = False  # an earlier run has ended recently
     is_out_of_memory: bool = False
+    was_killed: bool = False
+    is_starting: bool = False  # its whole log was read, and ends before the start-up does
     event: str = ""  # what the kubelet or the scheduler reported
     ending: LogEnding | None = None
     unread: str = ""  # why its log could not be read
@@ -73,8 +81,15 @@ class FailedPod(Struct, frozen=True):
         return message.key if message else ""
 
     @property
+    def hangs(self) -> bool:
+        """Whether it was killed for a probe whose port it had not opened yet, without an error of its own."""
+        is_probe = self.event.startswith(("Liveness", "Startup")) and "connection refused" in self.event
+        is_quiet = self.ending is not None and not self.ending.has_error
+        return self.was_killed and self.is_starting and is_probe and is_quiet
+
+    @property
     def has_cause(self) -> bool:
-        return self.is_out_of_memory or bool(self.message_key)
+        return self.is_out_of_memory or self.hangs or bool(self.message_key)
 
     @property
     def needs(self) -> tuple[str, ...]:
@@ -139,6 +154,7 @@ def _with_container(
         is_previous=ending is not None and container.exit is None,
         has_previous=bool(ended_at) and seconds_since(cluster, ended_at) < RECENT_SECONDS,
         is_out_of_memory=ending is not None and ending.reason == "OOMKilled",
+        was_killed=ending is not None and ending.exit_code in _KILLED,
         event=ending.message if ending else container.message,
     )
 
@@ -180,8 +196,13 @@ def _with_run(cluster: Cluster, pod: FailedPod) -> FailedPod:
         return replace(pod, unread=error.what)
     if text.startswith(_LOG_IS_GONE):
         return replace(pod, unread=tr("The node has deleted it."))
-    pod = replace(pod, ending=log_ending(text))
+    pod = replace(pod, ending=log_ending(text), is_starting=_is_starting(pod.component, text))
     return _with_controller_error(pod, text) if pod.component == OVS and not pod.has_cause else pod
+
+
+def _is_starting(component: str, log: str) -> bool:
+    is_whole = len(log.splitlines()) < TAIL
+    return is_whole and component in _STARTED and not any(sign in log.lower() for sign in _STARTED[component])
 
 
 def _with_controller_error(pod: FailedPod, log: str) -> FailedPod:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.access.source import ForbiddenError
+from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from collections.abc import Sequence
 
 from ko_tui.backend.access.kinds.pods import Pod
@@ -37,16 +39,18 @@ class DiskNearlyFull(Problem, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         facts = other.facts()
-        return facts.get("message") == "disk" and facts.get("pod") == self.pod
+        return facts.get("message") in ("disk", "no_space") and facts.get("pod") == self.pod
 
 
 @Central.check
-@fact("components")
+@fact(N_("disk space"))
 def check_disks(model: Model, central: Central) -> Sequence[Problem]:
     """Check the pods that respond. Other checks report the rest."""
     problems = []
     for queried in query_daemons(model, "northd"):
         run = queried.runs[DISK_SPACE]
+        if isinstance(run, ForbiddenError) and not isinstance(queried.runs[NORTHD_STATUS], KoError):
+            raise run  # the admission policy of an older ko-tui lacks this command
         if not isinstance(run, KoError) and (space := _SPACE.search(run.stdout)):
             free, percent = map(int, space.groups())
             if free < MIN_FREE_MIB and percent >= FULL_PERCENT:

@@ -58,7 +58,7 @@ def all_failed_pods(model: Model) -> Sequence[FailedPod]:
     }
     with suppress(ForbiddenError):  # the part of the status that lists them reports this
         pending = pending_pods(cluster)
-        own = list(map(Pod, cluster.source.list(PODS, namespace=cluster.namespace).items))
+        own = [] if model.is_narrow else _own_pods(cluster)  # several for each node: too many for a preview
         candidates = {pod.key: pod for pod in (*pending, *own, *_egress_pods(model))}
         pods[GATEWAY] = list(filter(_is_gateway, candidates.values()))
         pods |= {name: [pod for pod in own if pod.name.startswith(f"{name}-")] for name in ADD_ONS}
@@ -73,6 +73,10 @@ def all_failed_pods(model: Model) -> Sequence[FailedPod]:
     details = {pod: outcome for pod, outcome in outcomes if isinstance(outcome, _Details)}
     known.details = details
     return [details[pod].pod if pod in details else pod for pod in failed]
+
+
+def _own_pods(cluster: Cluster) -> list[Pod]:
+    return list(map(Pod, cluster.source.list(PODS, namespace=cluster.namespace).items))
 
 
 def _egress_pods(model: Model) -> list[Pod]:

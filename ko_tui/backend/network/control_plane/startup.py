@@ -20,6 +20,7 @@ from ko_tui.backend.network.control_plane.raft_members import SilentMember
 from ko_tui.backend.network.control_plane.raft_quorum import NoQuorum, NoServer
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG, component_named
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.bgp import SpeakerStopped
 from ko_tui.backend.network.nodes.daemons import NEED_FLOWS
 from ko_tui.i18n import N_, tr
@@ -39,6 +40,7 @@ _CENTRAL_DOWN = (
     StandbySilent.key,
     NoneActive.key,
 )
+_BAD_FILES = ("damaged", "database_file", "left_cluster")  # the messages after which a restore can be needed
 
 
 class PodFails(ComponentProblem, frozen=True):
@@ -101,6 +103,11 @@ class PodFails(ComponentProblem, frozen=True):
         return super().explains(other) or (
             other.subject.node == self.node and follows_from_daemon(other, self.name)
         )
+
+    def resolves(self, other: Problem) -> bool:
+        if isinstance(other, (NoServer, NoQuorum)):
+            return self.message not in _BAD_FILES
+        return not isinstance(other, Difference) or super().resolves(other)
 
     def _is_needed_by(self, other: PodFails) -> bool:
         wait_for_each_other = self.name == other.name and self.needs

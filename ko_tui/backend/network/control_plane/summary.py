@@ -15,6 +15,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane import (  # noqa: F401 (registers the checks)
     certificates,
     components,
+    controller_log,
     disks,
     invalid_rows,
     kube_proxy,
@@ -49,6 +50,7 @@ PLANE_SOURCES = (
     "northd",
     "leases",
     "certificates",
+    "disk space",
     "leader endpoints",
     "waiting pods",
     "restore",

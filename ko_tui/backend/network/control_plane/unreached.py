@@ -78,7 +78,7 @@ def check_reached(model: Model, kubelets: Kubelets) -> Sequence[Problem]:
     return [
         variant(kubelets, node, _POD_IN_ERROR.sub("", error).rstrip("."), advice)
         for node, (error, advice) in sorted(errors.items())
-        if node not in known
+        if node and node not in known
     ]
 
 

@@ -112,6 +112,9 @@ class NoFlows(DaemonProblem, frozen=True):
             return other.message.startswith("JoinSubnetGatewayUnreachable")
         return other.facts().get("message") in NEED_FLOWS
 
+    def resolves(self, other: Problem) -> bool:
+        return True
+
 
 class Disconnected(DaemonProblem, frozen=True):
     key = "chassis.disconnected"
@@ -121,7 +124,7 @@ class Disconnected(DaemonProblem, frozen=True):
     brief = N_("changes do not reach its node")
     evidence = "{status}"
     effect = N_("The flows there may be stale, and new pods get no network.")
-    advice = N_("See its log, the southbound leader, and the certificates when TLS is on.")
+    advice = N_("Read its log: kubectl logs -n {namespace} {pod}")
     status: str
     pod: str
 
@@ -129,6 +132,9 @@ class Disconnected(DaemonProblem, frozen=True):
         if self.logged and self.logged.message and other.key.startswith("log."):
             return other.facts()["message"] in (self.logged.message, *NEED_FLOWS)
         return isinstance(other, (Behind, NoFlows)) or other.key == NoTunnel.key
+
+    def resolves(self, other: Problem) -> bool:
+        return True
 
 
 class ControllerSilent(Disconnected, frozen=True):
@@ -156,6 +162,9 @@ class Paused(Problem, frozen=True):
     def explains(self, other: Problem) -> bool:
         return isinstance(other, (Behind, NoFlows, Stuck)) or other.key == NoTunnel.key
 
+    def resolves(self, other: Problem) -> bool:
+        return True
+
 
 class Stuck(DaemonProblem, frozen=True):
     key = "chassis.stuck"
@@ -174,6 +183,9 @@ class Stuck(DaemonProblem, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         return other.key == NoTunnel.key
+
+    def resolves(self, other: Problem) -> bool:
+        return True
 
 
 class Behind(Problem, frozen=True):

@@ -18,6 +18,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now, seconds_since
 from ko_tui.backend.model.facts.cni_log import cni_messages
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log_file
+from ko_tui.backend.model.facts.logged_errors import WRITE_CONFLICT, quoted
 from ko_tui.backend.model.facts.nodes import all_node_names, controller_status
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
@@ -34,6 +35,7 @@ from ko_tui.util.escaping import utc_time
 RECENT_SECONDS = 600.0  # a message that was last logged before that is only a note
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
 MIN_REPEATS = 3
+LASTING_SECONDS = 120  # for which an error must repeat to be quoted without a known meaning
 MIN_SPAN_SECONDS = 1.5  # lines that are closer are one event, and only a note
 
 
@@ -76,6 +78,35 @@ class LoggedEarlier(KeepsLogging, frozen=True):
     title = N_("Node {node} repeated a critical message in the last hour")
     many = N_("{count} nodes repeated a critical message in the last hour, including {node}")
     effect = N_("It is no longer logged. Usual meaning: {means}")
+
+
+class RepeatsError(Problem, frozen=True):
+    key = "log.error"
+    severity = Severity.INFO
+    title = N_("{daemon} keeps logging an error")
+    evidence = "{line}"
+    advice = N_("Read its log: kubectl logs -n {namespace} {pod}")
+    daemon: str
+    pod: str
+    message: str
+    line: str
+
+    @property
+    def group(self) -> Hashable:
+        return type(self), self.daemon
+
+
+def lasting_error(cluster: Cluster, groups: Iterable[LogMessage]) -> LogMessage | None:
+    """Return the message with the most details among those that have repeated for minutes, and still do."""
+    lasting = (
+        group
+        for group in groups
+        if group.weight != "info"
+        and group.count >= MIN_REPEATS
+        and WRITE_CONFLICT not in group.text
+        and _continues(cluster, group, LASTING_SECONDS)
+    )
+    return max(lasting, key=lambda group: len(group.text), default=None)
 
 
 @log_fact
@@ -124,7 +155,7 @@ def _repeated(model: Model, node: str) -> Sequence[Problem]:
         messages = node_messages(model, node)
     except (NotInSnapshotError, ComponentNotFoundError, ForbiddenError):
         return []  # logs are optional, and a missing pod is a problem of its own
-    problems = []
+    problems: list[Problem] = []
     for message in messages:
         if message.key and message.weight == "bad" and message.count >= MIN_REPEATS:
             seen = tr(
@@ -137,18 +168,24 @@ def _repeated(model: Model, node: str) -> Sequence[Problem]:
             problems.append(
                 variant(NodeLogs(node, node), message.key, seen, message.meaning, _advice(node, message))
             )
+    if not problems and (error := lasting_error(model.cluster, filter(_is_unknown_error, messages))):
+        pod = model.cluster.cni(node).name
+        problems.append(RepeatsError(NodeLogs(node, node), CNI, pod, error.key, quoted(error.text)))
     return problems
 
 
-def _continues(cluster: Cluster, message: LogMessage) -> bool:
+def _is_unknown_error(message: LogMessage) -> bool:
+    """Return whether kube-ovn-cni logged a failure whose cause the catalogue lacks."""
+    return ".go" in message.module and message.is_general and bool(message.key or message.weight == "bad")
+
+
+def _continues(cluster: Cluster, message: LogMessage, span: float = MIN_SPAN_SECONDS) -> bool:
     """Return whether the silence after a message is shorter than twice the time for which it was repeated."""
     try:
         first, last = (seconds_since(cluster, f"{time[:19]}Z") for time in (message.first, message.last))
     except ValueError:
         return False
-    return first - last >= MIN_SPAN_SECONDS and last < min(
-        RECENT_SECONDS, max(QUIET_SECONDS, 2 * (first - last))
-    )
+    return first - last >= span and last < min(RECENT_SECONDS, max(QUIET_SECONDS, 2 * (first - last)))
 
 
 def _advice(node: str, message: LogMessage) -> str:

@@ -17,8 +17,9 @@ from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.daemon_errors import controller_error
 from ko_tui.backend.network.objects.links import referrers
-from ko_tui.backend.network.objects.readiness import SEE_CONTROLLER_LOG
+from ko_tui.backend.network.objects.readiness import CORRECT_ERROR, SEE_CONTROLLER_LOG
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier, describe_holder
 from ko_tui.backend.network.subnets.counters import Miscounted
 from ko_tui.i18n import N_, tr
@@ -36,6 +37,7 @@ _ADVICE = {
         "The deletion finishes once it is no longer in use. Check whether those objects are still needed, and "
         "leave the finalizer in place."
     ),
+    "error": CORRECT_ERROR,
     "counter": Miscounted.advice,
 }
 
@@ -88,7 +90,8 @@ def _obstacle(model: Model, item: TypedObject) -> tuple[str, str]:
                 "its finalizer waits for used addresses: its status counts {used}, but no IP, Vip or EIP has one",
                 used=item.used_addresses,
             )
-    return "", held
+    error = controller_error(model, item)
+    return ("error", error) if error else ("", held)
 
 
 def _holders(model: Model, item: TypedObject) -> Iterator[TypedObject]:

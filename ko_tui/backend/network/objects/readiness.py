@@ -21,6 +21,7 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.daemon_errors import controller_error
 from ko_tui.backend.network.objects.links import ObjectLink, broken_link, links_of
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem, ObjectStatus, kubectl_command
 from ko_tui.backend.network.subnets.claims import why_unassignable
@@ -33,6 +34,7 @@ SEE_CONTROLLER_LOG = N_(
     "The kube-ovn-controller log shows why: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=2000 | "
     "grep {name}"
 )
+CORRECT_ERROR = N_("Correct the cause of that error. kube-ovn-controller retries automatically.")
 _NAT_KINDS = (VpcNatGateway, IptablesEIP, OvnEip, NatRuleObject, RouterLBRule)
 
 
@@ -73,6 +75,9 @@ class Unready(ObjectProblem, frozen=True):
         if isinstance(other, ObjectProblem) and other.waits_for:
             return other.waits_for == self.subject.identity
         return other.awaits_address in self.held
+
+    def resolves(self, other: Problem) -> bool:
+        return self.subject.kind == ProviderNetwork.kind
 
 
 class NatUnready(Unready, frozen=True):
@@ -130,7 +135,7 @@ def _fails_with_nodes(model: Model, item: TypedObject) -> bool:
 
 
 def _with_cause(model: Model, problem: Unready, item: TypedObject) -> Unready:
-    """Return a problem with what is missing; else, if it has no reason, with an unready parent or its address."""
+    """Return a problem with what is missing; else, if it has no reason, with a parent, its address or the log."""
     if link := broken_link(model, item):
         problem = replace(
             problem, reason=tr("{kind} {name} does not exist", kind=link.kind, name=link.name), link=link
@@ -143,4 +148,6 @@ def _with_cause(model: Model, problem: Unready, item: TypedObject) -> Unready:
         if (parent := model.object(KINDS[link.kind], link.name)) and is_unready(model, parent):
             return replace(problem, reason=tr(Unready.title, kind=link.kind, name=link.name), link=link)
     reason = why_rejected(model, item) if isinstance(item, RouterLBRule) else why_unassignable(model, item)
+    if not reason and (error := controller_error(model, item)):
+        return replace(problem, reason=error, fix=tr(CORRECT_ERROR))
     return replace(problem, reason=reason or problem.reason)

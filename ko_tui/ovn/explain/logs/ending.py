@@ -25,6 +25,12 @@ _STOPPING = regex(r"(?: \* )?(?:(?:Exiting|Killing) \S+ \(\d+\).*|\S+ is not run
 # LogFatalAndExit always logs from klog.go.
 _FATAL = regex(r"F\d{4} |E\d{4} \S+ +\d+ klog\.go:\d+\] |panic: |fatal error: ")
 _NO_DETAILS = ("no_caches",)  # fatal messages whose cause is in the lines before them
+_HAS_REASON = regex(r": |err=")
+# Errors of the node that any step can get. The usual cause of that step does not apply then.
+_NODE_ERROR = regex(
+    r"(?i)structure needs cleaning|input/output error|stale (?:NFS )?file handle|text file busy|too many open files"
+    r"|cannot allocate memory|no buffer space|(?:is|not) a directory|too many levels of symbolic|disk quota exceeded"
+)
 _STARTED = "|00001|vlog|INFO|opened log file"
 _STACK = regex(r"(?m)^goroutine \d+ ")
 
@@ -59,7 +65,9 @@ def log_ending(log: str) -> LogEnding | None:
     recent = _near_end(entries)
     chain = last_failure(recent)
     cause = _known_cause(recent)
-    decisive = cause or (chain[-1] if chain and not _FATAL.match(last.line) else last)
+    if cause and _has_other_reason(cause, chain):
+        cause = None
+    decisive = cause or _unknown_cause(chain, last)
     return LogEnding(
         decisive.line,
         cause.message if cause else None,
@@ -87,7 +95,7 @@ def daemon_error(lines: Sequence[str], recent: int, failures: Sequence[Failure])
     known = [entry for entry in entries if entry.key in keys and (entry.line in new or _is_attempt(entry))]
     if known:
         cause = min(reversed(_near_end(known)), key=lambda entry: keys.index(entry.key))
-        return LogEnding(cause.line, cause.message)
+        return LogEnding(cause.line, None if _has_other_reason(cause, ()) else cause.message)
     chain = last_failure([entry for entry in entries if entry.line in new])
     if chain and all(map(_is_general, chain)):
         return LogEnding(chain[-1].line, is_last=False, context=_context(chain[-1], chain[:1]))
@@ -112,6 +120,8 @@ def _known_cause(entries: Sequence[Entry]) -> Entry | None:
     last = entries[-1]
     is_fatal = _FATAL.match(last.line) is not None
     searched = [last] if is_fatal and last.key not in _NO_DETAILS else entries
+    if _is_bare_exit(last):
+        searched = last_failure(entries)
     rules = read_data("startup")
     for keys in (rules["causes"], *([key] for key in rules["failures"]["process"]), rules["waits"]):
         for entry in reversed(searched):
@@ -121,6 +131,24 @@ def _known_cause(entries: Sequence[Entry]) -> Entry | None:
         return None
     is_exact = last.message.weight == "warn" and not last.message.is_general
     return last if is_exact or last.message.weight == "bad" else None
+
+
+def _is_bare_exit(entry: Entry) -> bool:
+    """Return whether a fatal line leaves the reason to the errors before it."""
+    return bool(_FATAL.match(entry.line)) and not entry.key and not _HAS_REASON.search(entry.text)
+
+
+def _unknown_cause(chain: Sequence[Entry], last: Entry) -> Entry:
+    if chain and _is_bare_exit(last):
+        return chain[0]
+    return chain[-1] if chain and not _FATAL.match(last.line) else last
+
+
+def _has_other_reason(cause: Entry, chain: Sequence[Entry]) -> bool:
+    """Return whether a known step failed with an error that its entry in the catalogue is not about."""
+    if cause.key in read_data("startup")["failures"]["process"]:
+        return False
+    return any(_NODE_ERROR.search(entry.line) for entry in (chain if cause in chain else [cause]))
 
 
 def _commands(entries: Sequence[Entry], error: Entry) -> list[Entry]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.network.control_plane import controller_log
 from collections.abc import Iterator
 from contextlib import nullcontext
 from random import Random
@@ -57,7 +58,7 @@ CAUSES = {
     "bad-token": "unauthorized",
     "central-address": "central_address",
     "central-alone": "database_not_up",
-    "central-disk-full": "disk",
+    "central-disk-full": "no_space",
     "central-no-tls": "no_tls",
     "cidr-invalid": "invalid_options",
     "cidr-overlap": "networks_overlap",
@@ -136,8 +137,9 @@ class Broken:
         model = Model(self.session)
         return findings_with(model, [*check_all(model, Components).problems, *others], **parts)
 
-    def _logs(self, pod: PodRef, *, previous: bool = False, **_: Any) -> bytes:
-        self.requests.append(pod)
+    def _logs(self, pod: PodRef, *, previous: bool = False, timeout: float | None = None, **_: Any) -> bytes:
+        if timeout != controller_log.TIMEOUT:  # every status reads the log of the leading controller
+            self.requests.append(pod)
         if (pod.name, pod.container, previous) not in self.logs:
             raise ForbiddenError("pods/log is forbidden.")
         lines = self.logs[pod.name, pod.container, previous].splitlines(keepends=True)

@@ -2,23 +2,31 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.facts.logged_errors import failed_syncs, queue_name
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.network.control_plane.subject import Central
+from ko_tui.backend.network.control_plane.controller import controller_leases
+from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
+from ko_tui.backend.network.control_plane.subject import Central, Components
 from ko_tui.backend.network.nodes.daemons import Disconnected, check_controller
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
+from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.ovn.explain.logs.context import count_failures, open_entries
 from ko_tui.ovn.explain.logs.ending import daemon_error, log_ending
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.control_plane import expire_certificates
-from tests.support.examples.nodes import NODE
+from tests.support.examples.nodes import NODE, repeat_error
 from tests.support.folders import FIXTURES
+from tests.unit.network.control_plane.test_failed_pods import CNI, Broken
 from tests.unit.network.questions import make
 
 REJECTED = "stream_ssl|WARN|SSL_connect: error:0A000086:SSL routines::certificate verify failed"
@@ -57,7 +65,9 @@ def test_why_a_daemon_is_not_connected(texts: list[str], is_recent: bool, key: s
     ("log", "line", "context"),
     [
         (f"E{KLOG} failed to dial apiserver\nI{KLOG} succeeded to dial host", "succeeded", ()),
-        (f"E{KLOG} the reason\nE{KLOG} exit status 1\nF{KLOG} giving up", "giving up", ("the reason",)),
+        (f"E{KLOG} the reason\nE{KLOG} exit status 1\nF{KLOG} giving up", "the reason", ("giving up",)),
+        (f"F{KLOG} failed to mv cni config file: structure needs cleaning", "cleaning", ()),
+        (f"F{KLOG} failed to dial apiserver: too many open files", "open files", ()),
         (f"E{KLOG} the reason\nF{KLOG} a step: the reason", "a step", ()),
         (
             "+ tool -a\nstart.sh: line 9: tool: command not found\n+ quit",
@@ -96,7 +106,7 @@ def test_a_rejected_certificate_is_expired_only_by_its_date(cluster: ChangedClus
 
 @pytest.mark.parametrize(
     ("days", "lifetime", "cas", "files"),
-    [(31, 3650, 1, []), (29, 3650, 1, [2]), (29, 90, 1, []), (-1, 90, 2, [1])],
+    [(31, 3650, 1, []), (29, 3650, 1, [2]), (29, 90, 1, []), (9, 9, 1, [2]), (3, 5, 1, []), (-1, 90, 2, [1])],
 )
 def test_when_certificates_are_due(
     cluster: ChangedCluster, days: int, lifetime: int, cas: int, files: list[int]
@@ -111,3 +121,53 @@ def test_a_refused_flow_is_explained_as_an_error() -> None:
         "cookie:0x9e945b1c actions=meter:1,resubmit(,20)"
     ).sections
     assert section.kind == "state" and "meter 1 does not exist" in str(section)
+
+
+@pytest.mark.parametrize(
+    ("log", "key"),
+    [
+        ("ovsdb-server: I/O error: a.db: write failed (No space left on device)", "no_space"),
+        (f"E{KLOG} failed to dial apiserver\nF{KLOG} giving up", "api_server"),
+    ],
+)
+def test_a_known_cause(log: str, key: str) -> None:
+    ending = log_ending(log)
+    assert ending and ending.message and ending.message.key == key
+
+
+@pytest.mark.parametrize(("text", "hangs"), [("a step", True), ("Started workers", False)])
+def test_a_plugin_that_its_probe_kills(text: str, hangs: bool) -> None:
+    broken = Broken()
+    with closing(broken.session):
+        killed = {"terminated": broken.ended()["terminated"] | {"exitCode": 137}}
+        broken.fail(CNI, f"I{KLOG} {text}", lastState=killed)
+        broken.warn("Unhealthy", "Liveness probe failed: connection refused")
+        (pod,) = all_failed_pods(Model(broken.session))
+        assert pod.hangs == hangs
+        no_socket = "dial unix kube-ovn-daemon.sock: connect: connection refused"
+        stuck = [
+            ("a/own", pod.node, no_socket),
+            ("a/far", "other", no_socket),
+            ("a/odd", pod.node, "no netns"),
+        ]
+        findings = broken.findings(
+            *(SetupFailed(PendingPod(name, node, "Pod"), error, (), ()) for name, node, error in stuck)
+        )
+    assert [(each.object, each.next_step) for each in findings if "caused_by" in each.facts] == [
+        ("a/own", "")
+    ]
+
+
+@pytest.mark.parametrize(
+    ("minutes", "keys"), [((3, 2, 0), ["log.error"]), ((0, 0, 0), []), ((40, 30, 20), [])]
+)
+def test_an_error_of_a_ready_controller(
+    cluster: ChangedCluster, minutes: tuple[int, ...], keys: list[str]
+) -> None:
+    (lease,) = controller_leases(Model(cluster.session))
+    repeat_error(
+        cluster, lease.holder, r'err="error syncing add iptables fip \"a\": odd, requeuing"', minutes
+    )
+    model = Model(cluster.session)
+    assert [problem.key for problem in check_all(model, Components).problems] == keys
+    assert failed_syncs(model) == {(queue_name("IptablesFIPRule"), "a"): "odd"}
