@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.model.facts.daemon_logs import TAIL
-from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from collections import defaultdict
 from collections.abc import Sequence
 
@@ -11,13 +9,14 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CONTROLLER, tool_container
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.facts.daemon_logs import read_log
+from ko_tui.backend.model.facts.daemon_logs import TAIL, read_log
 from ko_tui.backend.model.facts.logged_errors import quoted
+from ko_tui.backend.model.facts.pod_messages import LOG_LINES
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.control_plane.controller import SUSPECT_AGE, controller_leases
+from ko_tui.backend.network.control_plane.controller import STALE_LEASE_SECONDS, controller_leases
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import component_pods
 from ko_tui.backend.network.nodes.logs import RepeatsError, lasting_error
@@ -34,7 +33,7 @@ def check_controller_errors(model: Model, subject: Components) -> Sequence[Probl
     if cluster.is_past or not cluster.options.log_seconds:
         return ()
     leases = read_or((), controller_leases, model)
-    holders = [lease.holder for lease in leases if (lease.age or 0) <= SUSPECT_AGE]
+    holders = [lease.holder for lease in leases if (lease.age or 0) <= STALE_LEASE_SECONDS]
     for pod in component_pods(cluster, CONTROLLER):
         if pod.is_ready and pod.name in holders:
             errors = read_or((), _repeated_errors, model, pod.node, tool_container(pod.raw))

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.access.source import ForbiddenError
-from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from collections.abc import Sequence
 
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import ForbiddenError
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.central import DISK_SPACE, query_daemons
+from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.subject import Central

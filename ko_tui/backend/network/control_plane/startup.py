@@ -23,6 +23,7 @@ from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG, compone
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.bgp import SpeakerStopped
 from ko_tui.backend.network.nodes.daemons import NEED_FLOWS
+from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.i18n import N_, tr
 
 _TITLES = {
@@ -94,6 +95,8 @@ class PodFails(ComponentProblem, frozen=True):
     def explains(self, other: Problem) -> bool:
         if isinstance(other, SpeakerStopped):
             return other.subject.name == self.pod
+        if isinstance(other, SetupFailed):
+            return (other.needs, other.subject.node) == (self.name, self.node)
         if not (self.is_down or self.has_cause):
             return super().explains(other)
         if isinstance(other, PodFails):

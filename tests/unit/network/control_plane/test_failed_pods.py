@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.network.control_plane import controller_log
 from collections.abc import Iterator
 from contextlib import nullcontext
 from random import Random
@@ -32,6 +31,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.control_plane import controller_log
 from ko_tui.backend.network.control_plane.failed_pods import MAX_PODS, _KnownFailures, all_failed_pods
 from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod
 from ko_tui.backend.network.control_plane.placement import OmitsNode

@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
-from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.logged_errors import failed_syncs, queue_name
 from ko_tui.backend.model.findings import finding_of
@@ -17,6 +17,7 @@ from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
 from ko_tui.backend.network.control_plane.subject import Central, Components
 from ko_tui.backend.network.nodes.daemons import Disconnected, check_controller
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.ovn.explain.logs.context import count_failures, open_entries
@@ -26,6 +27,7 @@ from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.control_plane import expire_certificates
 from tests.support.examples.nodes import NODE, repeat_error
 from tests.support.folders import FIXTURES
+from tests.unit.network.control_plane.given import findings_with
 from tests.unit.network.control_plane.test_failed_pods import CNI, Broken
 from tests.unit.network.questions import make
 
@@ -171,3 +173,22 @@ def test_an_error_of_a_ready_controller(
     model = Model(cluster.session)
     assert [problem.key for problem in check_all(model, Components).problems] == keys
     assert failed_syncs(model) == {(queue_name("IptablesFIPRule"), "a"): "odd"}
+
+
+def test_an_unready_object_has_the_error_of_the_controller(cluster: ChangedCluster) -> None:
+    metadata = {"name": "a", "creationTimestamp": "2020-01-01T00:00:00Z"}
+    cluster.add_object("OvnEip", {"metadata": metadata, "spec": {"type": "nat"}, "status": {"ready": False}})
+    (lease,) = controller_leases(Model(cluster.session))
+    repeat_error(cluster, lease.holder, 'error syncing add ovn eip "a": odd, requeuing')
+    (problem,) = check_subjects(Model(cluster.session), [ObjectStatus("a", "", "OvnEip")]).problems
+    assert problem.reason.endswith(": odd") and "grep" not in problem.fix
+
+
+@pytest.mark.parametrize(
+    ("error", "follows"), [("ovs interface a is not ready after 30s", True), ("no netns", False)]
+)
+def test_a_pod_on_a_disconnected_node(cluster: ChangedCluster, error: str, follows: bool) -> None:
+    cause = Disconnected(NodeSubject.named(NODE), "not connected", "ovs")
+    stuck = SetupFailed(PendingPod("a/b", NODE, "Pod"), error, (), ())
+    findings = findings_with(Model(cluster.session), [cause, stuck])
+    assert any("caused_by" in finding.facts for finding in findings) == follows

@@ -50,24 +50,26 @@ class SetupFailed(ObjectProblem, ObservedLoss, frozen=True):
     unready_networks: tuple[str, ...] = ()  # its ProviderNetworks that fail on its node
 
     @property
+    def needs(self) -> str:
+        """The component whose failure on its node leads to this error, or ""."""
+        if _NO_DAEMON.search(self.error):
+            return CNI
+        return OVS if _NO_FLOWS.search(self.error) or _NO_SWITCH.search(self.error) else ""
+
+    @property
     def possible_causes(self) -> Iterable[str]:
-        return "Kube-OVN", self.subject.node, *self.unready_networks
+        return self.subject.node, *self.unready_networks
 
     def follows_from(self, cause: Problem) -> bool:
         """A fault of its node counts only if the error is one that it leads to."""
         lacks_flows = _NO_FLOWS.search(self.error) is not None
-        lacks_switch = lacks_flows or _NO_SWITCH.search(self.error) is not None
         if isinstance(cause, Unready):
             is_own = (
                 cause.subject.kind == ProviderNetwork.kind and cause.subject.name in self.unready_networks
             )
             return is_own and (lacks_flows or "provider network" in self.error)
-        if cause.key == "component.failed":
-            facts = cause.facts()
-            needed = CNI if _NO_DAEMON.search(self.error) else lacks_switch and OVS
-            return (facts["name"], facts["node"]) == (needed, self.subject.node)
         if isinstance(cause, SwitchSilent):
-            return lacks_switch
+            return self.needs == OVS
         return lacks_flows and isinstance(cause, (Disconnected, NoFlows, Paused))
 
     @property
