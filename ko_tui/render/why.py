@@ -9,6 +9,7 @@ from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.query import Why, WhyResult
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, spaced, text_lines
@@ -27,7 +28,7 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
         case ReportResult(has_steps=False):
             return render_report(result, query, page)
         case ReportResult():
-            return [_verdict(result), *step_lines(result.checks, page.text_width), *_next_step(result, page)]
+            return [_verdict(result), *_steps(result, page), *_next_step(result, page)]
         case ReachResult():
             causes = [
                 finding for finding in result.findings if is_of_problem(finding) or finding.key == "unread"
@@ -38,6 +39,15 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
         case WhoisResult():
             return whois_lines(result)
     return render_trace(result, TraceQuery(words), page)
+
+
+def _steps(result: ReportResult, page: Page) -> list[Line]:
+    """Return the steps. The problems are where the reader starts: at the top of a screen, or above the prompt."""
+    problems = [step for step in result.checks if step.severity in (Severity.CRITICAL, Severity.WARNING)]
+    if not (problems and page.is_screen):
+        return step_lines(result.checks, page.text_width)
+    others = [step for step in result.checks if step not in problems]
+    return [*step_lines(problems, page.text_width), *spaced(step_lines(others, page.text_width))]
 
 
 def _verdict(result: ReportResult) -> Line:

@@ -28,7 +28,6 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import NODES, PODS, NotFoundError
 from ko_tui.backend.commands.pod_states.address_use import explain_shortage
-from ko_tui.backend.commands.pod_states.gateway_check import failed_gateway_check
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -68,6 +67,7 @@ from ko_tui.backend.network.subnets.refusals.pools import FullPool
 from ko_tui.backend.network.subnets.refusals.providers import requested_providers, unusable_providers
 from ko_tui.backend.network.subnets.refusals.subject import NO_ADDRESS, PendingPod, subnet_names
 from ko_tui.backend.network.subnets.refusals.subnets import NoSubnet, UnusableSubnet, lacking_subnet
+from ko_tui.backend.paths.trace.gateway_check import failed_gateway_check
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, english, join, tr
 from ko_tui.ovn.explain.logs.messages import kube_ovn_message, parse_line

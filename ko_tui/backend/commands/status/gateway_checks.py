@@ -9,13 +9,13 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.commands.pod_states.gateway_check import failed_gateway_check
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.session_state import TracedExplanations, state_since_refresh
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
+from ko_tui.backend.paths.trace.gateway_check import failed_gateway_check
 from ko_tui.i18n import tr
 
 MAX_TRACED = 5  # findings

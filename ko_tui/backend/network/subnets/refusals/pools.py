@@ -60,9 +60,7 @@ class NoPoolInSubnet(Refusal, frozen=True):
     key = FullPool.key
     title = N_("Namespace {namespace} is bound to IPPools, but to none of Subnet {subnets}")
     evidence = N_("its pools: {pools_with_subnets}")
-    advice = N_(
-        "Add the namespace to spec.namespaces of an IPPool of {subnets}, or remove it from the other pools."
-    )
+    advice = N_("Add the namespace to spec.namespaces of an IPPool of {subnets}.")
     errors = (NO_ADDRESS,)
     namespace: str
     subnets: str
