@@ -25,6 +25,7 @@ from ko_tui.backend.access.source import (
     LEASES,
     PODS,
     VMIS,
+    VMS,
     ExecResult,
     Listing,
     NotFoundError,
@@ -170,7 +171,8 @@ class ChangedCluster:
     def add_object(self, kind: str, fields: Mapping[str, Any]) -> None:
         """Add an object, an Event or a Lease in its JSON form."""
         item = msgspec.convert(fields, KubeObject)
-        self._objects[{"Event": EVENTS, "Lease": LEASES}.get(kind) or KINDS[kind].resource, item.key] = item
+        unregistered = {"Event": EVENTS, "Lease": LEASES, "VmDefinition": VMS}
+        self._objects[unregistered.get(kind) or KINDS[kind].resource, item.key] = item
         _forget_reads(self.session)
 
     def set_log(self, pod: str, text: str) -> None:

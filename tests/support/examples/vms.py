@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from copy import deepcopy
 from functools import partial
 from typing import Any
 
 from ko_tui.backend.network.ports import guest_problems as problems
+from ko_tui.backend.network.ports.migration import TargetNotRequested
 from tests.support.changed_rows import ChangedCluster
-from tests.support.problem_examples import Example
+from tests.support.examples.ports import NODE, OTHER
+from tests.support.problem_examples import ESTABLISHED, Example
 
 PLAIN = "default/web-1"
 WITH_DHCP = "default/dhcp-pod"
@@ -16,6 +19,7 @@ ATTACHED = "default/multi-peer"
 SECOND_NIC = f"{ATTACHED}@net1.default.ovn"
 BRIDGE: dict[str, Any] = {"bridge": {}}
 TAP = {"binding": {"name": "managedtap"}}
+TARGET = "default/target"
 OTHER_MAC = "02:00:00:00:00:77"
 
 
@@ -61,6 +65,22 @@ def offer(cluster: ChangedCluster, **options: str) -> None:
     cluster.patch_object("Subnet", "dhcp-net", spec={"dhcpV4Options": listed})
 
 
+def add_target(cluster: ChangedCluster, hosts: str = NODE, phase: str = "Pending") -> None:
+    """Make a VM with a second pod on another node. ``hosts`` is the requested-chassis of its port."""
+    make_vm(cluster)
+    cluster.patch_object(
+        "Pod", PLAIN, metadata={"annotations": {"ovn.kubernetes.io/virtualmachine": "web-1"}}
+    )
+    pod: dict[str, Any] = {}
+    cluster.edit_object("Pod", PLAIN, lambda source: pod.update(deepcopy(source)))
+    pod["metadata"] |= ESTABLISHED | {"name": "target", "uid": "target"}
+    pod["spec"]["nodeName"] = OTHER
+    pod["status"] = {"phase": phase}
+    cluster.add_object("Pod", pod)
+    options = [["requested-chassis", hosts]] if hosts else []
+    cluster.set_south("Port_Binding", 'logical_port="web-1.default"', options=["map", options])
+
+
 _FAULTS = (
     (problems.LinkDown, PLAIN, partial(make_vm, interface=BRIDGE | {"state": "down"})),
     (problems.OtherMac, PLAIN, partial(make_vm, status={"mac": OTHER_MAC})),
@@ -88,3 +108,4 @@ EXAMPLES = [
     )
     for problem, nic, change in _FAULTS
 ]
+EXAMPLES.append(Example(TargetNotRequested, TARGET, add_target, pod=TARGET))

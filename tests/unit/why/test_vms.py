@@ -11,10 +11,13 @@ from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.commands.why.vm import with_guest
-from ko_tui.backend.model.finding import Report
+from ko_tui.backend.model.database_log.log import read_database_log
+from ko_tui.backend.model.finding import PASSED, Finding, Report
 from ko_tui.backend.model.names.lookup import find_source, find_subject
+from ko_tui.backend.model.vms.earlier_macs import _macs_of_port
 from ko_tui.backend.network.ports import guest_problems as problems
 from tests.support.changed_rows import ChangedCluster
+from tests.support.examples.ports import NODE, OTHER
 from tests.support.examples.vms import (
     ATTACHED,
     BRIDGE,
@@ -22,7 +25,9 @@ from tests.support.examples.vms import (
     PLAIN,
     SECOND_NIC,
     TAP,
+    TARGET,
     WITH_DHCP,
+    add_target,
     make_vm,
     netplan,
     offer,
@@ -31,6 +36,7 @@ from tests.unit.network.questions import checked, nic_of, problem_types, traced
 
 MASQUERADE: dict[str, Any] = {"masquerade": {}}
 AGENT = {"infoSource": "domain, guest-agent"}
+TWO_ADDRESSES = AGENT | {"ipAddresses": ["10.16.0.13", "10.16.0.99"]}
 STATIC = netplan("addresses: [10.16.0.13/16], gateway4: 10.16.0.1")
 VERSION_1 = (
     "{version: 1, config: [{type: physical, name: eth0, subnets: [{type: static, address: 10.16.0.99/16}]}]}"
@@ -52,6 +58,8 @@ def cluster(demo: ChangedCluster) -> Iterator[ChangedCluster]:
     ("interface", "fields", "expected"),
     [
         (BRIDGE, {}, []),
+        (BRIDGE, {"status": TWO_ADDRESSES}, []),
+        (BRIDGE, {"status": TWO_ADDRESSES, "networkDataSecretRef": {}}, [problems.ExtraAddress]),
         (MASQUERADE, {"status": {"mac": OTHER_MAC}}, []),
         (MASQUERADE, {"networkData": STATIC}, [problems.UntranslatedAddress]),
         ({"binding": {"name": "passt"}}, {}, []),
@@ -135,3 +143,88 @@ def test_multus_default_network_has_the_default_route(cluster: ChangedCluster) -
     why = Why(f"vm/{ATTACHED}").run(cluster.session)
     assert [bool(check.facts["router"]) for check in why.checks if check.key == "vm.settings"] == [True]
     assert why.ok
+
+
+def findings(cluster: ChangedCluster, pod: str = PLAIN) -> dict[str, Finding]:
+    report = with_guest(cluster.session, nic_of(cluster, pod).endpoint, Report("", []))
+    return {check.key: check for check in report.checks if check.severity not in PASSED}
+
+
+@pytest.mark.parametrize(("hosts", "key"), [(NODE, "port.target_not_requested"), ("", "vm.unpinned")])
+def test_stuck_migration(cluster: ChangedCluster, hosts: str, key: str) -> None:
+    add_target(cluster, hosts)
+    assert {key, "vm.other_pod"} <= findings(cluster).keys()
+
+
+def test_pending_target_counts_as_a_migration(cluster: ChangedCluster) -> None:
+    add_target(cluster, f"{NODE},{OTHER}")
+    assert [problem.severity for problem in checked(cluster).problems] == ["info"]
+
+
+def test_pods_with_different_macs(cluster: ChangedCluster) -> None:
+    add_target(cluster)
+    cluster.patch_object(
+        "Pod", TARGET, metadata={"annotations": {"ovn.kubernetes.io/mac_address": OTHER_MAC}}
+    )
+    assert "vm.pods_differ" in findings(cluster)
+
+
+def test_definition_differs(cluster: ChangedCluster) -> None:
+    make_vm(cluster, status=AGENT)
+    macs = {"harvesterhci.io/mac-address": f'{{"nic1": "{OTHER_MAC}"}}'}
+    template = {"metadata": {"annotations": {"ovn.kubernetes.io/security_groups": "web"}}}
+    metadata = {"namespace": "default", "name": "web-1", "annotations": macs}
+    cluster.add_object("VmDefinition", {"metadata": metadata, "spec": {"template": template}})
+    found = findings(cluster)
+    assert found["vm.no_lease"].facts["earlier"] == OTHER_MAC
+    assert "vm.not_applied" in found
+
+
+def test_history_has_the_mac_of_a_port(cluster: ChangedCluster) -> None:
+    port = nic_of(cluster).endpoint
+    assert set(_macs_of_port(read_database_log(cluster.session, "nb").history, port.lsp)) == {port.mac}
+
+
+def test_missing_options_are_named(cluster: ChangedCluster) -> None:
+    offer(cluster, server_id="", lease_time="")
+    (problem,) = checked(cluster, nic_of(cluster, WITH_DHCP)).problems
+    assert problem.facts()["actual"] == "lease_time, server_id"
+
+
+def test_connections_use_only_the_offered_family(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    why = Why(f"vm/{PLAIN}").run(cluster.session)
+    assert why.ok
+    assert not any("::" in check.evidence for check in why.checks if check.key == "pod.traced")
+
+
+def test_paused_after_a_failed_migration(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    status = {"conditions": [{"type": "Paused", "status": "True"}], "migrationState": {"failed": True}}
+    cluster.patch_object("VirtualMachine", PLAIN, status=status)
+    assert {"vm.not_running", "vm.migration_failed"} <= findings(cluster).keys()
+
+
+def test_several_default_routes(cluster: ChangedCluster) -> None:
+    def add_nic(vm: dict[str, Any]) -> None:
+        vm["spec"]["domain"]["devices"]["interfaces"].append({"name": "nic2", **MASQUERADE})
+        vm["spec"]["networks"].append({"name": "nic2", "pod": {}})
+
+    make_vm(cluster, ATTACHED, network="net1")
+    cluster.edit_object("VirtualMachine", ATTACHED, add_nic)
+    route = {"net1.default.ovn.kubernetes.io/default_route": "true"}
+    cluster.patch_object("Pod", ATTACHED, metadata={"annotations": route})
+    assert "vm.default_routes" in findings(cluster, ATTACHED)
+
+
+def test_leftovers_of_a_removed_nic(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    port = "web-1.default.old.default.ovn"
+    cluster.insert_south("Port_Binding", logical_port=port)
+    cluster.insert_south("Port_Binding", logical_port="shared", type="virtual")
+    cluster.patch_object("Pod", PLAIN, metadata={"annotations": {"ovn.kubernetes.io/aaps": "shared"}})
+    owner = {"namespace": "default", "podName": "web-1", "podType": "VirtualMachine"}
+    cluster.add_object("IP", {"metadata": {"name": port}, "spec": owner})
+    rule = {"metadata": {"name": "old"}, "spec": {"ipName": port}, "status": {"v4Ip": "10.9.0.2"}}
+    cluster.add_object("OvnFip", rule)
+    assert {"vm.unused_port", "vm.stale_nat", "vm.vip"} <= findings(cluster).keys()

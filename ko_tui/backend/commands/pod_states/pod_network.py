@@ -58,6 +58,7 @@ from ko_tui.backend.network.ports.binding import (
     Unplugged,
 )
 from ko_tui.backend.network.ports.interface import InterfaceDown, InterfaceLost, NotUp
+from ko_tui.backend.network.ports.migration import TargetNotRequested
 from ko_tui.backend.network.ports.rows import Disabled, Missing, NotHandled, NotInNorthbound
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.subnets.addresses import unusable_addresses
@@ -76,7 +77,7 @@ IPS = IP.resource
 _REFUSABLE_STEPS = (Missing.key, "pod.written")
 _PLUGIN_STEPS = (Unbound.key, NotUp.key, "pod.started")
 _BLAMED_SUBNET_FACTS = {UnusableSubnet.key: "subnet", SubnetFull.key: "name"}  # by the key of a cause
-_CUT_OFF = (Missing, Disabled, Unbound, Misplaced, InterfaceDown, InterfaceLost, NotUp)
+_CUT_OFF = (Missing, Disabled, Unbound, Misplaced, InterfaceDown, InterfaceLost, NotUp, TargetNotRequested)
 _StepReader = Callable[[], list[Finding]]
 
 

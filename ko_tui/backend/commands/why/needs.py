@@ -19,6 +19,7 @@ from ko_tui.backend.commands.status.tracing import MAX_SERVERS, cluster_dns, dns
 from ko_tui.backend.commands.trace.resolver import name_servers
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
 from ko_tui.ovn.packet import Protocol, is_address
@@ -50,7 +51,7 @@ class PodNeeds:
         """Yield a ping for each address of each NIC."""
         for nic in (self._pod, *self._pod.attached):
             for address in split_addresses(nic.gateway):
-                if _can_send(nic, address):
+                if _can_send(nic, address) and self._guest_can_send(nic, address, needs_route=False):
                     yield self._connection("gateway", nic, address, Protocol.ICMP)
 
     def dns(self, traced: TargetCheck, *, for_probe: bool) -> Iterator[NeededConnection]:
@@ -75,12 +76,17 @@ class PodNeeds:
         if nic.kind == "attachment" and not nic.has_default_route:
             return
         for public in _PUBLIC_ADDRESSES:
-            if not _can_send(nic, public):
+            if not (_can_send(nic, public) and self._guest_can_send(nic, public, needs_route=True)):
                 continue
             if own := [address for address in pinged if (":" in address) == (":" in public)]:
                 yield self._connection("outside", nic, own[0], Protocol.ICMP)
             else:
                 yield self._connection("outside", nic, public, Protocol.TCP, 443)._replace(may_probe=False)
+
+    def _guest_can_send(self, nic: Endpoint, address: str, *, needs_route: bool) -> bool:
+        guest = read_or(None, read_guest, current_model(self._cluster), nic) if ":" in address else None
+        own = guest.nic_on(nic.lsp) if guest else None
+        return not (own and own.lacks_ipv6(needs_route=needs_route))
 
     def _name_server(self, traced: TargetCheck) -> Endpoint | None:
         pod = self._pod

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS
+from ko_tui.backend.commands.why.vm_lifecycle import lifecycle_findings, stale_nat_rules
 from ko_tui.backend.commands.why.vm_notes import guest_notes, template_notes
 from ko_tui.backend.model.crashes import findings_of
 from ko_tui.backend.model.current import current_model
@@ -17,12 +18,13 @@ from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
 from ko_tui.backend.model.findings import finding_of, noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.vms.earlier_macs import earlier_mac
 from ko_tui.backend.model.vms.guest import Guest, GuestNic, read_guest, reported_addresses
 from ko_tui.backend.model.vms.launcher_offers import attachment_key, cni_config
 from ko_tui.backend.model.vms.settings import Origin, Settings
-from ko_tui.backend.model.vms.stopped import StoppedVm
+from ko_tui.backend.model.vms.stopped import StoppedVm, is_deleted
 from ko_tui.backend.network.ports.guest import NicCheck, link_mtu
-from ko_tui.backend.network.ports.guest_problems import ALL_DHCP_SERVERS, NoDns
+from ko_tui.backend.network.ports.guest_problems import ALL_DHCP_SERVERS, NoDns, NoIpv6Address
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -31,6 +33,7 @@ from ko_tui.ovn.packet import Protocol
 from ko_tui.ovn.verdict import Verdict
 
 _RESOLVERS = {CLUSTER_DNS: N_("of the cluster"), NODE_DNS: N_("of the node")}
+_IPV4_ONLY = "vm.ipv4_only"
 _DHCP_PORTS = {4: 67, 6: 547}
 
 
@@ -38,17 +41,43 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
     """Return the report on a running virt-launcher pod with what its guest gets; any other as it is."""
     if not nic.vm or nic.phase != "Running" or cluster.is_past:
         return report
-    own = findings_of(_guest_findings, current_model(cluster), nic)
+    model = current_model(cluster)
+    own = [*findings_of(_lifecycle_findings, model, nic), *findings_of(_guest_findings, model, nic)]
     of_pod = [check for check in report.checks if not _is_other_pod_ip(nic, check)]
-    checks = sorted((*map(_for_guest, of_pod), *own), key=lambda check: check.severity not in PASSED)
-    worst = min(checks, key=lambda check: (RANK[check.severity], check.key == "pod.unverified"))
-    is_of_guest = worst.key.startswith("vm.") or worst in own
-    if not is_of_guest or worst.severity in PASSED:
-        return Report(report.title.replace(nic.key, _name(nic)) if nic.is_primary else report.title, checks)
+    if any(check.key == "vm.no_lease" and check.facts["port"] == nic.lsp for check in own):
+        of_pod = [check for check in of_pod if check.key != "pod.traced"]  # from an address that it lacks
+    titles = {check.title for check in of_pod if check.severity not in PASSED}
+    own = [check for check in own if check.title not in titles]
+    checks = [_for_guest(check, of_pod) for check in (*of_pod, *own)]
+    checks.sort(key=lambda check: (check.severity not in PASSED, check.severity is Severity.INFO))
+    title = report.title.replace(nic.key, _name(nic)) if nic.is_primary else report.title
+    return Report(_headline(nic, checks, own) or title, checks)
+
+
+def _headline(nic: Endpoint, checks: Sequence[Finding], own: Sequence[Finding]) -> str:
+    """Return the verdict on a VM; "" if that on its pod stands."""
+    worst = min(
+        checks, key=lambda each: (RANK[each.severity], each.key == _IPV4_ONLY, each.key == "pod.unverified")
+    )
+    if worst.severity in PASSED or not (worst.key.startswith("vm.") or worst in own):
+        return ""
+    if worst.key == _IPV4_ONLY:
+        return tr("The IPv4 network of {name} is OK.", name=_name(nic))
     sentence = tr("{text}.", text=worst.title)
+    if worst.facts.get("is_doubtful"):
+        return join(
+            " ", (tr("{name} may have static settings, which were not checked.", name=_name(nic)), sentence)
+        )
     if worst.severity is Severity.INFO:
-        sentence = join(" ", (tr("{name} is set up.", name=_name(nic)), sentence))
-    return Report(sentence, checks)
+        return join(" ", (tr("{name} is set up.", name=_name(nic)), sentence))
+    return sentence
+
+
+def _lifecycle_findings(model: Model, nic: Endpoint) -> list[Finding]:
+    findings: list[Finding] = []
+    with noting_unread(findings):
+        findings += lifecycle_findings(model, nic)
+    return findings
 
 
 def _name(nic: Endpoint) -> str:
@@ -59,10 +88,12 @@ def _is_other_pod_ip(nic: Endpoint, step: Finding) -> bool:
     return step.key == "pod.started" and step.severity is Severity.OK and step.facts["address"] not in nic.ips
 
 
-def _for_guest(finding: Finding) -> Finding:
+def _for_guest(finding: Finding, others: Sequence[Finding]) -> Finding:
     if finding.key == "pod.unverified":  # a probe cannot start in a guest
+        if any(other.key.startswith("vm.") and other.title in finding.evidence for other in others):
+            finding = replace(finding, evidence=tr("see below"))
         return replace(finding, next_step=tr("Connect from inside the guest."))
-    if not finding.facts.get("is_doubtful"):
+    if not finding.facts.get("is_doubtful") or finding.key == _IPV4_ONLY:
         return finding
     effect = join(" ", (finding.effect, tr("Its cloud-init network data was not checked.")))
     return replace(finding, severity=Severity.UNKNOWN, effect=effect)
@@ -103,7 +134,7 @@ def _nic_findings(model: Model, guest: Guest, nic: GuestNic) -> Iterator[Finding
             yield _settings_step(nic, settings)
     if not nic.is_down:
         yield from _lease_findings(model, guest, nic, port)
-        yield from _second_family(model, NicCheck(model, Nic.of(port), guest, nic), nic.settings[1:])
+        yield from _further_addresses(model, NicCheck(model, Nic.of(port), guest, nic), nic.settings[1:])
 
 
 def _nic_title(nic: GuestNic) -> str:
@@ -174,7 +205,7 @@ def _lease_findings(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -
     """Yield why a guest does not have the address that it is offered."""
     settings = nic.settings[0]
     family = settings.family
-    facts = {"interface": nic.name, "vm": guest.vm.key, "origin": tr(settings.origin.value)}
+    facts = {"interface": nic.name, "vm": guest.vm.key}
     lacks_address = nic.status.is_from_agent and not reported_addresses([nic.status], family)
     lacks_address &= port.ip(family) not in reported_addresses(guest.vm.status.interfaces, family)
     if settings.origin is Origin.OVN:
@@ -196,19 +227,55 @@ def _lease_findings(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -
             yield Finding(severity, "vm.no_reply", title, why, next_step=advice)
             return
     if lacks_address and (settings.addresses or not settings.is_read):
-        title = tr("The guest agent of VM {vm} reports no address on NIC {interface}", **facts)
-        why = tr("it should get one from {origin}", **facts)
+        yield _no_lease(model, guest, nic, port)
+
+
+def _no_lease(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -> Finding:
+    facts = {"interface": nic.name, "vm": guest.vm.key, "port": port.lsp, "mac": nic.mac or port.mac}
+    title = tr("The guest agent of VM {vm} reports no address on NIC {interface}", **facts)
+    why = tr("it should get one from {origin}", origin=tr(nic.settings[0].origin.value))
+    advice = tr(
+        "Check that the guest configures the NIC with the MAC address {mac}. Settings that match an earlier MAC "
+        "address, as in netplan, no longer apply.",
+        **facts,
+    )
+    if earlier := earlier_mac(model, nic, port):
+        facts["earlier"], facts["source"] = earlier
+        title = tr(
+            "The MAC address of NIC {interface} of VM {vm} has changed, and the NIC has no IP address",
+            **facts,
+        )
+        why = tr("now {mac}; {earlier} in {source}", **facts)
+    elif nic is not guest.nics[0]:
         advice = tr(
             "Check in the guest that this NIC is up and configured. Many images configure only the first."
         )
-        yield Finding(Severity.WARNING, "vm.no_lease", title, why, next_step=advice)
+    return Finding(Severity.WARNING, "vm.no_lease", title, why, next_step=advice, facts=facts)
 
 
-def _second_family(model: Model, check: NicCheck, others: Sequence[Settings]) -> Iterator[Finding]:
-    """Yield the IPv6 problems of a dual-stack NIC as notes."""
+def _further_addresses(model: Model, check: NicCheck, others: Sequence[Settings]) -> Iterator[Finding]:
+    """Yield an extra IPv4 address, and the IPv6 problems of a dual-stack NIC. It need not be offered IPv6."""
+    if extra := check.extra_address():
+        yield replace(finding_of(extra, model.namespace), severity=Severity.INFO)
     for problem in (problem for settings in others for problem in check.ip(settings)):
-        if not isinstance(problem, NoDns):
-            yield replace(finding_of(problem, model.namespace), severity=Severity.INFO)
+        finding = finding_of(problem, model.namespace)
+        if isinstance(problem, NoIpv6Address):
+            yield replace(finding, severity=Severity.INFO, key=_IPV4_ONLY)
+        elif not isinstance(problem, NoDns):
+            yield finding
+
+
+def _kept_port(model: Model, name: str, facts: dict[str, str]) -> Iterator[Finding]:
+    """kube-ovn-controller removes requested-chassis when the pod of a VM is deleted (pkg/controller/pod.go)."""
+    port = binding(model, name)
+    if port is None:
+        return
+    yield Finding(Severity.OK, "vm.kept_port", tr("Logical switch port"), name, facts=facts)
+    if port.hosts:
+        title = tr("Port {port} is still pinned to {hosts}", port=name, hosts=", ".join(port.hosts))
+        yield Finding(
+            Severity.WARNING, "vm.pinned", title, "requested-chassis", tr("No other node can bind it.")
+        )
 
 
 def explain_stopped(cluster: Cluster, vm: StoppedVm) -> Report:
@@ -219,10 +286,14 @@ def explain_stopped(cluster: Cluster, vm: StoppedVm) -> Report:
         text = tr("{address} in subnet {subnet}", **facts)
         steps.append(Finding(Severity.OK, "vm.kept_address", tr("Address kept"), text, facts=facts))
         with noting_unread(steps):
-            if binding(current_model(cluster), ip.name):
-                steps.append(
-                    Finding(Severity.OK, "vm.kept_port", tr("Logical switch port"), ip.name, facts=facts)
-                )
+            steps += _kept_port(current_model(cluster), ip.name, facts)
+    if is_deleted(cluster, vm):
+        title = tr("VM {vm} does not exist, but its IP objects remain", vm=vm.key)
+        names = ", ".join(ip.name for ip in vm.ips)
+        steps.append(
+            Finding(Severity.WARNING, "vm.deleted", title, names, tr("No other pod can get this address."))
+        )
+        return Report(tr("{text}.", text=title), steps)
     title = tr("VM {vm} is not running", vm=vm.key)
     state = vm.definition.state if vm.definition else tr("its VirtualMachine is not available")
     advice = tr(
@@ -231,6 +302,8 @@ def explain_stopped(cluster: Cluster, vm: StoppedVm) -> Report:
         name=vm.name,
     )
     steps.append(Finding(Severity.WARNING, "vm.stopped", title, state, tr("It has no pod."), advice))
+    with noting_unread(steps):
+        steps += stale_nat_rules(current_model(cluster), vm.ports)
     if vm.definition:
         steps += template_notes(vm.definition, vm.ports)
     return Report(tr("{text}.", text=title), steps)

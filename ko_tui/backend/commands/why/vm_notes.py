@@ -14,6 +14,15 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import split_list
 
 _GUEST_SETTINGS = ("ip_address", "mac_address", "logical_switch", "ip_pool", "security_groups", "port_vips")
+_POD_SETTINGS = (
+    "security_groups",
+    "port_security",
+    "port_vips",
+    "aaps",
+    "layer2_forward",
+    "default_route",
+    "routes",
+)
 
 
 def guest_notes(model: Model, guest: Guest) -> Iterator[Finding]:
@@ -25,6 +34,7 @@ def guest_notes(model: Model, guest: Guest) -> Iterator[Finding]:
     if definition := vm_definition(model.cluster, guest.vm.namespace, guest.vm.name):
         yield from template_notes(definition, ports)
         yield from _pending_nics(definition, guest)
+        yield from _pending_annotations(definition, guest)
     # KubeVirt copies the annotations of the template to the instance.
     annotations = definition.spec.template.metadata.annotations if definition else guest.vm.annotations
     yield from _other_providers(annotations, ports)
@@ -59,7 +69,7 @@ def _default_routes(guest: Guest) -> Iterator[Finding]:
                 "vm.default_routes",
                 tr("The guest gets an IPv{family} default route on several NICs", family=family),
                 "; ".join(routers),
-                tr("Replies may leave by another NIC than their requests came by. Traces use the first NIC."),
+                tr("Requests and their replies may use different NICs. Traces use the first NIC."),
                 tr("Keep one default route in the guest, or give them different metrics."),
             )
 
@@ -111,6 +121,16 @@ def _pending_nics(definition: VmDefinition, guest: Guest) -> Iterator[Finding]:
             yield Finding(
                 Severity.INFO, "vm.pending_nic", title, effect=tr("This applies at the VM's next start.")
             )
+
+
+def _pending_annotations(definition: VmDefinition, guest: Guest) -> Iterator[Finding]:
+    for key, expected in definition.spec.template.metadata.annotations.items():
+        actual = guest.pod.annotations.get(key, "")
+        if key.rpartition(".kubernetes.io/")[2] in _POD_SETTINGS and actual != expected:
+            title = tr("The pod of VM {vm} differs from its template in {key}", vm=definition.key, key=key)
+            seen = tr("template: {expected}; pod: {actual}", expected=expected, actual=actual or tr("none"))
+            effect = tr("This applies at the VM's next start.")
+            yield Finding(Severity.WARNING, "vm.not_applied", title, seen, effect, facts={"annotation": key})
 
 
 def _other_providers(annotations: Mapping[str, str], ports: Sequence[Endpoint]) -> Iterator[Finding]:

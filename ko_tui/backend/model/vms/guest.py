@@ -66,6 +66,13 @@ class GuestNic(Struct, frozen=True):
         """Its offers, with the changes that cloud-init makes."""
         return [self.device.applied_to(offer) for offer in self.offers] if self.device else self.offers
 
+    def lacks_ipv6(self, *, needs_route: bool) -> bool:
+        """Return whether a dual-stack NIC gets no IPv6 address, or no default route although it needs one."""
+        return any(
+            each.is_read and not (each.addresses and (each.router or not needs_route))
+            for each in self.settings[1:]
+        )
+
 
 class Guest(Struct, frozen=True):
     """The guest in a virt-launcher ``pod``. ``devices`` are those of cloud-init; None if they are not known."""
@@ -131,6 +138,12 @@ def read_guest(model: Model, nic: Endpoint) -> Guest | None:
     devices = configured_devices(vm)
     nics = [replace(each, device=_device_of(each, devices or (), len(nics))) for each in nics]
     return Guest(vm, pod, nics, devices)
+
+
+def other_launchers(model: Model, nic: Endpoint) -> list[Pod]:
+    """Return the other pods of a NIC's VM, including those that have ended. Raises UnreadError."""
+    pods = (pod for pod in model.objects(Pod, nic.namespace) if pod.vm == nic.vm and pod.name != nic.name)
+    return [pod for pod in pods if pod.labels.get("kubevirt.io") == "virt-launcher"]
 
 
 def reported_addresses(interfaces: Iterable[InterfaceStatus], family: int) -> tuple[str, ...]:

@@ -48,13 +48,11 @@ def _rows(model: Model) -> Mapping[tuple[str, int], Row]:
 def ovn_offer(model: Model, port: Endpoint, family: int) -> Settings:
     """Return the offer for a port. Raises UnreadError."""
     row = _rows(model).get((port.lsp, family))
-    options: Mapping[str, str] = {}
-    if (
-        row
-        and in_networks(port.ip(family), row["cidr"])
-        and _REQUIRED_OPTIONS[family] <= row["options"].keys()
-    ):
-        options = row["options"]
+    options: Mapping[str, str] = row["options"] if row else {}
+    if row and not in_networks(port.ip(family), row["cidr"]):
+        return Settings(family, Origin.NONE, other_cidr=row["cidr"] or '""')
+    if row and (missing := _REQUIRED_OPTIONS[family].difference(options)):
+        return Settings(family, Origin.NONE, missing_options=", ".join(sorted(missing)))
     for name, value in options.items():
         if name not in _NOT_IN_ACTIONS and not _is_valid(_ACTIONS[family].format(name, value)):
             return Settings(family, Origin.NONE, invalid_option=f"{name}={value}")

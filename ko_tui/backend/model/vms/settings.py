@@ -33,7 +33,10 @@ class Settings(Struct, frozen=True):
     dns: tuple[str, ...] = ()
     mtu: int = 0
     routes: tuple[str, ...] = ()  # the destinations besides the default route
-    invalid_option: str = ""  # keeps OVN from responding
+    # Each of these is a fault of the row in DHCP_Options that keeps OVN from responding.
+    invalid_option: str = ""
+    missing_options: str = ""
+    other_cidr: str = ""
 
     @property
     def is_read(self) -> bool:

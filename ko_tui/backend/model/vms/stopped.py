@@ -11,10 +11,11 @@ from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.vms import VmDefinition
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
-from ko_tui.backend.access.source import VMS, ForbiddenError, NotFoundError, NotInSnapshotError
+from ko_tui.backend.access.source import VMIS, VMS, ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.syntax import VM_KINDS, ResourceName, parse_resource
 from ko_tui.backend.model.unread import read_or
+from ko_tui.errors import ClusterError
 
 
 class StoppedVm(NamedTuple):
@@ -38,6 +39,7 @@ class StoppedVm(NamedTuple):
                 ips=tuple(ip.addresses),
                 mac=ip.spec.mac_address,
                 switch=ip.subnet,
+                lsp=ip.name,
                 provider=ip.name.removeprefix(f"{self.name}.{self.namespace}").lstrip(".")
                 or DEFAULT_PROVIDER,
             )
@@ -51,6 +53,20 @@ def vm_definition(cluster: Cluster, namespace: str, name: str) -> VmDefinition |
         return VmDefinition(cluster.source.get(VMS, namespace, name))
     except (NotFoundError, ForbiddenError, NotInSnapshotError):
         return None
+
+
+def is_deleted(cluster: Cluster, vm: StoppedVm) -> bool:
+    """Return whether a live cluster certainly has neither the definition nor an instance of a VM."""
+    if vm.definition or not cluster.live:
+        return False
+    for resource in (VMS, VMIS):
+        try:
+            cluster.source.get(resource, vm.namespace, vm.name)
+        except ClusterError as error:
+            if isinstance(error, NotFoundError):
+                continue
+        return False
+    return True
 
 
 def find_stopped_vm(cluster: Cluster, text: str) -> StoppedVm | None:

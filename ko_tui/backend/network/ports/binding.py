@@ -17,8 +17,9 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
+from ko_tui.backend.model.vms.guest import other_launchers
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
-from ko_tui.backend.network.ports.migration import has_migration_ended
+from ko_tui.backend.network.ports.migration import MigrationProblem, awaits_target, has_migration_ended
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
@@ -146,6 +147,12 @@ class OnlyElsewhere(Misplaced, frozen=True):
     )
 
 
+class ClaimedInMigration(Misplaced, frozen=True):
+    """The other interface is not stale: it belongs to a pod of the same VM."""
+
+    advice = MigrationProblem.advice
+
+
 class ClaimedByStray(Misplaced, frozen=True):
     """No node has the name of the chassis, so no command can run there."""
 
@@ -187,6 +194,13 @@ def _why_unbound(model: Model, nic: Nic, port: PortBinding) -> Problem:
 @Nic.check
 def check_node(model: Model, nic: Nic) -> Iterator[Problem]:
     """Check that no other node has claimed the port, or has an interface with which it can."""
+    for problem in _other_claims(model, nic):
+        others = other_launchers(model, nic.endpoint) if awaits_target(model, nic) else ()
+        is_migrating = any(pod.node == problem.other and not pod.has_ended for pod in others)
+        yield ClaimedInMigration(nic, problem.other) if is_migrating else problem
+
+
+def _other_claims(model: Model, nic: Nic) -> Iterator[Misplaced]:
     port = binding(model, nic.port)
     if port is None or not nic.node or len(port.hosts) > 1:  # a VM is migrating
         return

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import GUEST_DNS
 from ko_tui.backend.access.kinds.subnets import Subnet
@@ -20,7 +21,7 @@ from ko_tui.backend.network.ports import guest_problems as problems
 from ko_tui.backend.network.ports.guest_problems import GuestProblem
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import in_family, in_networks, split_addresses
+from ko_tui.ovn.addresses import in_family, in_networks, split_addresses, split_list
 
 
 @Nic.check
@@ -87,7 +88,11 @@ class NicCheck:
 
     def ip(self, settings: Settings) -> Iterator[GuestProblem]:
         """Yield the problems of one IP family. Without the right address, the other settings do not matter."""
-        if problem := self._other_address(settings) or self._no_address(settings):
+        if (
+            problem := self._other_address(settings)
+            or self._static_address(settings)
+            or self._no_address(settings)
+        ):
             yield problem
             return
         yield from self._router(settings)
@@ -112,6 +117,28 @@ class NicCheck:
             return None  # where KubeVirt offers an address, its status has that in place of the agent's
         return self._compare(variant, settings, assigned) if nic.is_layer_2 else None
 
+    def _static_address(self, settings: Settings) -> GuestProblem | None:
+        """Return an extra address that probably replaces the offer. Any other may be a VIP of the guest's own."""
+        is_likely = self._guest.has_unread_config or not settings.router
+        return self.extra_address() if settings.origin is Origin.KUBEVIRT and is_likely else None
+
+    def extra_address(self) -> GuestProblem | None:
+        """Return the problem of the IPv4 addresses that the guest agent reports, and that OVN does not expect."""
+        port = self._port
+        reported = reported_addresses([self._nic.status], 4)
+        if not (self._nic.is_layer_2 and self._nic.status.is_from_agent and port.ip(4) in reported):
+            return None
+        extra = [address for address in reported if address != port.ip(4) and not self._is_vip(address)]
+        if not extra or (port.vlan and not self._is_set("port_security")):
+            return None
+        return self._problem(problems.ExtraAddress, family=4, actual=", ".join(extra), expected=port.ip(4))
+
+    def _is_vip(self, address: str) -> bool:
+        pod = self._guest.pod
+        vips = (self._model.object(Vip, name) for name in split_list(pod.ovn_annotation("aaps")))
+        listed = split_addresses(pod.ovn_annotation("port_vips", self._port.provider))
+        return address in listed or any(address in vip.addresses for vip in vips if vip)
+
     def _compare(self, variant: type[GuestProblem], settings: Settings, assigned: str) -> GuestProblem | None:
         allowed = {
             assigned,
@@ -124,17 +151,21 @@ class NicCheck:
     def _no_address(self, settings: Settings) -> GuestProblem | None:
         if settings.addresses or not settings.is_read:
             return None
-        variant = problems.NoAddress
+        variant = problems.NoAddress if settings.family == 4 else problems.NoIpv6Address
         if settings.invalid_option:
             variant = problems.InvalidOption
-        elif settings.origin is Origin.ADVERTISEMENTS:
+        elif settings.missing_options:
+            variant = problems.MissingOptions
+        elif settings.other_cidr:
+            variant = problems.OtherCidr
+        elif settings.origin in (Origin.ADVERTISEMENTS, Origin.OVN):
             variant = problems.StatelessAddress
         elif (subnet := self._model.object(Subnet, self._port.switch)) and subnet.spec.enable_dhcp:
             variant = problems.PortWithoutOffer
         return self._problem(
             variant,
             settings,
-            actual=settings.invalid_option,
+            actual=settings.invalid_option or settings.missing_options or settings.other_cidr,
             expected=self._port.ip(settings.family),
             is_doubtful=self._guest.has_unread_config and not self._nic.status.is_from_agent,
         )
@@ -163,6 +194,8 @@ class NicCheck:
         if mtu and mtu > (highest := link_mtu(self._model, self._guest, self._port)) > 0:
             if self._nic.device and self._nic.device.mtu:
                 settings = Settings(settings.family, Origin.CLOUD_INIT)
+            elif settings.family == 6:
+                settings = Settings(6, Origin.ADVERTISEMENTS)
             yield self._problem(problems.LargeMtu, settings, actual=str(mtu), expected=str(highest))
 
     def _missing_settings(self, settings: Settings) -> Iterator[GuestProblem]:
@@ -181,6 +214,19 @@ class NicCheck:
         if settings.origin is Origin.OVN and self._guest.resolver == GUEST_DNS:
             yield missing(problems.NoDns)
 
+    def _setting(self, settings: Settings) -> str:
+        """Return where a user changes some settings."""
+        if settings.origin not in (Origin.OVN, Origin.NONE):
+            return tr(settings.origin.value)
+        key = f"{self._port.provider}.kubernetes.io/dhcp-v{settings.family}-options"
+        if key in self._guest.pod.annotations:
+            return tr("the annotation {key}", key=key)
+        return tr(
+            "{field} of subnet {subnet}",
+            field=f"spec.dhcpV{settings.family}Options",
+            subnet=self._port.switch,
+        )
+
     def _is_set(self, annotation: str) -> bool:
         return self._guest.pod.ovn_annotation(annotation, self._port.provider) == "true"
 
@@ -188,5 +234,9 @@ class NicCheck:
         self, variant: type[GuestProblem], settings: Settings | None = None, **fields: Any
     ) -> GuestProblem:
         if settings:
-            fields |= {"family": settings.family, "origin": tr(settings.origin.value)}
+            fields |= {
+                "family": settings.family,
+                "origin": tr(settings.origin.value),
+                "setting": self._setting(settings),
+            }
         return variant(subject=self._subject, interface=self._nic.name, binding=self._nic.binding, **fields)

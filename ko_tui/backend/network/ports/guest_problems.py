@@ -23,6 +23,7 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
     binding: str
     family: int = 0  # 0 for both
     origin: str = ""
+    setting: str = ""  # where a user changes what comes from the origin
     actual: str = ""
     expected: str = ""
     is_doubtful: bool = False
@@ -65,8 +66,8 @@ class LinkDown(GuestProblem, frozen=True):
 class OtherMac(GuestProblem, frozen=True):
     key = "vm.other_mac"
     verdict = Verdict.DROPPED
-    title = N_("NIC {interface} of VM {vm} has another MAC address than its port")
-    many = N_("{count} VMs have another MAC address than their port")
+    title = N_("NIC {interface} of VM {vm} has a different MAC address from its port")
+    many = N_("{count} VMs have a different MAC address from their port")
     brief = N_("the guest's MAC address is not its port's")
     evidence = N_("guest: {actual}; port {port}: {expected}")
     effect = N_("OVN delivers only the frames for the port's MAC address.")
@@ -80,7 +81,7 @@ class UnmatchedMac(GuestProblem, frozen=True):
     key = "vm.unmatched_mac"
     title = N_("The network data of VM {vm} is for a MAC address that it does not have")
     many = N_("The network data of {count} VMs is for a MAC address that they do not have")
-    brief = N_("cloud-init expects another MAC address")
+    brief = N_("cloud-init expects a different MAC address")
     evidence = N_("cloud-init: {actual}; NIC {interface}: {expected}")
     effect = N_("cloud-init does not configure this NIC.")
     advice = N_(
@@ -90,11 +91,11 @@ class UnmatchedMac(GuestProblem, frozen=True):
 
 class OtherAddress(GuestProblem, frozen=True):
     key = "vm.other_address"
-    title = N_("NIC {interface} of VM {vm} has another address than was assigned to it")
-    many = N_("{count} VMs have another address than was assigned to them")
+    title = N_("NIC {interface} of VM {vm} has a different address from the one assigned to it")
+    many = N_("{count} VMs have a different address from the one assigned to them")
     brief = N_("the guest does not have its assigned address")
     evidence = N_("{origin}: {actual}; assigned: {expected}")
-    effect = N_("Services, policies and NAT rules use the assigned address.")
+    effect = N_("Services, policies, NAT rules and the routes out of the cluster use the assigned address.")
     advice = N_(
         "Use {expected} in the guest, or request its address with the annotation {provider}.kubernetes.io/ip_address "
         "in the VM's template."
@@ -110,6 +111,15 @@ class UntranslatedAddress(OtherAddress, frozen=True):
     advice = N_("Use DHCP in the guest, or the bridge binding.")
 
 
+class ExtraAddress(OtherAddress, frozen=True):
+    title = N_("The guest of VM {vm} has the address {actual}, but Kube-OVN assigned {expected}")
+    many = N_("{count} VMs have an address that was not assigned to them")
+    brief = N_("the guest has an address that was not assigned")
+    evidence = N_(
+        "the guest agent reports it on NIC {interface}; KubeVirt lists {expected} even if the guest lacks it"
+    )
+
+
 class NoAddress(GuestProblem, frozen=True):
     key = "vm.no_address"
     title = N_("NIC {interface} of VM {vm} is offered no IPv{family} address")
@@ -117,31 +127,46 @@ class NoAddress(GuestProblem, frozen=True):
     brief = N_("DHCP offers the guest no address")
     evidence = N_("the {binding} binding leaves that to OVN, and subnet {subnet} does not set enableDHCP")
     effect = N_("The guest lacks {expected}, unless that is configured statically.")
-    advice = N_("Set enableDHCP in subnet {subnet}, and for IPv6 also enableIPv6RA.")
+    advice = N_("Set spec.enableDHCP in subnet {subnet}.")
+
+
+class NoIpv6Address(NoAddress, frozen=True):
+    advice = N_("If the guest needs IPv6, subnet {subnet} needs both spec.enableDHCP and spec.enableIPv6RA.")
 
 
 class PortWithoutOffer(NoAddress, frozen=True):
-    evidence = N_(
-        "subnet {subnet} sets enableDHCP, but port {port} has no DHCP options that offer {expected}"
-    )
+    evidence = N_("subnet {subnet} sets enableDHCP, but dhcpv{family}_options of port {port} is empty")
     advice = N_("Check the port: ko-tui nbctl get Logical_Switch_Port {port} dhcpv{family}_options")
+
+
+class MissingOptions(NoAddress, frozen=True):
+    title = N_("OVN offers VM {vm} no IPv{family} address: its DHCP options lack {actual}")
+    evidence = N_("OVN does not respond without them; the row in DHCP_Options is built from {setting}")
+    advice = N_(
+        "Set {actual} in {setting}. If it has them, the row is stale: see the log of kube-ovn-controller."
+    )
+
+
+class OtherCidr(NoAddress, frozen=True):
+    evidence = N_("the DHCP options of port {port} are for {actual}, which does not contain {expected}")
+    advice = N_("Compare them with those of subnet {subnet}: ko-tui nbctl list DHCP_Options")
 
 
 class InvalidOption(NoAddress, frozen=True):
     evidence = N_("OVN cannot parse the DHCP option {actual}")
     advice = N_(
-        "Correct dhcpV{family}Options of subnet {subnet}. A text needs double quotes. Only dns_server can have a list, "
+        "Correct {setting}. A text needs double quotes. Only dns_server can have a list, "
         "in braces and with semicolons."
     )
 
 
 class StatelessAddress(NoAddress, frozen=True):
-    evidence = N_("OVN sends router advertisements, but stateful DHCPv6 is not set up")
+    evidence = N_("OVN is set up only for stateless IPv6 configuration")
     advice = N_("In subnet {subnet}, set enableDHCP, and address_mode=dhcpv6_stateful in ipv6RAConfigs.")
 
 
 class RouteProblem(GuestProblem, frozen=True):
-    effect = N_("Without a static route, the guest reaches only its own subnet.")
+    effect = N_("Without a static route, the guest reaches only its own subnet over IPv{family}.")
 
     def affects(self, path: PacketPath) -> bool:
         peer = path.destination if path.sender == self.subject.port else path.last_source
@@ -154,9 +179,7 @@ class NoRoute(RouteProblem, frozen=True):
     many = N_("{count} VMs are offered no IPv{family} default route")
     brief = N_("the guest is offered no default route")
     evidence = N_("NIC {interface} gets its settings from {origin}")
-    advice = N_(
-        "Set router in dhcpV4Options of subnet {subnet}. The option classless_static_route replaces it."
-    )
+    advice = N_("Set router in {setting}. The option classless_static_route replaces it.")
 
 
 class NoRouteInPod(NoRoute, frozen=True):
@@ -181,7 +204,7 @@ class WrongRouter(RouteProblem, frozen=True):
     many = N_("The default routes of {count} VMs lead to an address that no port of their subnet has")
     brief = N_("the guest's router is not its gateway")
     evidence = N_("{origin}: {actual}; gateway of subnet {subnet}: {expected}")
-    advice = N_("Use {expected} as the router in {origin}.")
+    advice = N_("Use {expected} as the router in {setting}.")
 
 
 class NoDns(GuestProblem, frozen=True):
@@ -192,9 +215,7 @@ class NoDns(GuestProblem, frozen=True):
     brief = N_("OVN's DHCP offers the guest no dns_server")
     evidence = N_("with the {binding} binding, the guest does not get the DNS server of its pod")
     effect = N_("Names do not resolve, unless the guest has a server of its own.")
-    advice = N_(
-        "Add dns_server=ADDRESS to dhcpV{family}Options of subnet {subnet}, and renew the guest's lease."
-    )
+    advice = N_("Add dns_server=ADDRESS to {setting}, and renew the guest's lease.")
 
     def affects(self, path: PacketPath) -> bool:
         return False
@@ -208,4 +229,4 @@ class LargeMtu(GuestProblem, frozen=True):
     brief = N_("the guest's MTU is too large")
     evidence = N_("{origin}: {actual}; subnet {subnet}: {expected}")
     effect = N_("If the guest applies it, large packets are lost.")
-    advice = N_("Set mtu to {expected} in {origin}.")
+    advice = N_("Set mtu to {expected} in {setting}.")

@@ -17,6 +17,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.vms.guest import other_launchers
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_
@@ -40,6 +41,35 @@ class NotActivated(PortProblem, frozen=True):
         "options activation-strategy"
     )
     awaits: str
+
+
+class TargetNotRequested(PortProblem, frozen=True):
+    """kube-ovn-controller adds the target only in the phase Scheduling (pkg/controller/kubevirt.go)."""
+
+    key = "port.target_not_requested"
+    is_central = True
+    verdict = None
+    delay = CONTROLLER_DELAY
+    title = N_("VM {vm} cannot migrate to {node}: its port is pinned to {requested}")
+    many = N_("The ports of {count} migrating VMs are not assigned to their target nodes")
+    brief = N_("its port is pinned to the source of the migration")
+    evidence = N_("requested-chassis of port {port} is {requested}; kube-ovn-controller has not added {node}")
+    effect = N_("The target node cannot bind the port, so pod {name} does not start.")
+    advice = N_(
+        "Cancel the migration and start a new one. kube-ovn-controller adds the target only with "
+        "--enable-live-migration-optimize=true. To list the migrations: kubectl get vmim -A"
+    )
+    vm: str
+    requested: str
+
+    def affects(self, path: PacketPath) -> bool:
+        return False
+
+    def explains(self, other: Problem) -> bool:
+        return other.key == "port.down"  # kube-ovn-cni waits for the binding before it sets the link up
+
+    def resolves(self, other: Problem) -> bool:
+        return True
 
 
 class MigrationProblem(PortProblem, frozen=True):
@@ -153,10 +183,29 @@ def check_migration(model: Model, nic: Nic) -> Iterator[Problem]:
         for rule, router_port in floating_ips(model, nic.port).items():
             if variant := _floating_ip_problem(port, binding(model, f"cr-{router_port}"), status):
                 yield variant(nic, name, port.hosts, rule.external, rule.logical)
-    if status and has_migration_ended(model, status):
+    if status and has_migration_ended(model, status) and not awaits_target(model, nic):
         yield OnTwoNodes(nic, name, port.hosts, status.node_name)
     elif not port.awaits:
         yield _progress(model, port, status)(nic, name, port.hosts)
+
+
+@Nic.check
+def check_target(model: Model, nic: Nic) -> Iterator[Problem]:
+    """Check that the node of a running VM's new pod may bind its port."""
+    target = nic.endpoint
+    port = binding(model, nic.port) if target.vm and target.phase == "Pending" else None
+    requested = port.other_requested_hosts(nic.node) if port else ""
+    if requested and awaits_target(model, nic):
+        yield TargetNotRequested(nic, f"{target.namespace}/{target.vm}", requested)
+
+
+def awaits_target(model: Model, nic: Nic) -> bool:
+    """Return whether a running VM has a new pod. Its status shows a migration only once that pod runs."""
+    others = other_launchers(model, nic.endpoint) if nic.endpoint.vm else ()
+    return {"Pending", "Running"} <= {
+        nic.endpoint.phase,
+        *(pod.phase for pod in others if not pod.is_terminating),
+    }
 
 
 def has_migration_ended(model: Model, status: VirtualMachineStatus) -> bool:
