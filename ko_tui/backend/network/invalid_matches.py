@@ -7,16 +7,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ko_tui.backend.model.facts.static_routes import POD_GATEWAY_PRIORITY
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.row_subjects import TableRow
 from ko_tui.backend.network.difference import Difference, nbctl_command
 from ko_tui.backend.network.policies.written_rows.by_hand import ACL_PARENTS
-from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, pods_in, router_of
+from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, compared_values, pods_in, router_of
+from ko_tui.backend.network.subnets.rows.unowned import PODS_WITH_NAT
 from ko_tui.backend.network.writers.topology_rows import POLICY
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.northbound import NbRow, NbRows
 from ko_tui.ovn.explain.row_owners import owner_of
 from ko_tui.ovn.language.validity import is_invalid_match, syntax_error
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.regex import regex
 
@@ -47,6 +50,30 @@ class NameStartsWithDigit(InvalidMatch, frozen=True):
     advice = N_("Create a {kind} whose name starts with a letter, and use it instead of {name}.")
 
 
+class InvalidGeneratedMatch(InvalidMatch, frozen=True):
+    title = N_("OVN cannot parse a rule that Kube-OVN generates for {kind} {name}")
+    advice = N_(
+        "No spec has this match, so correct it in OVN. If it returns, that is a bug in kube-ovn-controller. See the "
+        "row: {command}"
+    )
+
+
+class InvalidPodMatch(InvalidGeneratedMatch, frozen=True):
+    title = N_("OVN cannot parse the rule for the eip or snat annotation of {kind} {name}")
+
+
+def has_invalid_version(model: Model, router: str, wanted: Row) -> bool:
+    """Return whether a router has a policy that differs from an expected one only by its invalid match."""
+    rows = (model.row(POLICY, uuid) for uuid in model.lookup(_INVALID_POLICIES, None))
+    return any(
+        _purpose(row) == _purpose(wanted) and router_of(model, row["_uuid"]) == router for row in rows if row
+    )
+
+
+def _purpose(policy: Row) -> tuple[object, ...]:
+    return policy["priority"], policy["external_ids"].get("subnet"), compared_values(POLICY, policy)
+
+
 def invalid_policy_subjects(model: Model) -> list[TableRow]:
     """Return the router policies that have this problem. Raises UnreadError."""
     return [TableRow.of(POLICY, uuid) for uuid in sorted(model.lookup(_INVALID_POLICIES, None))]
@@ -60,9 +87,8 @@ def check_match(model: Model, subject: TableRow, row: Row) -> Iterator[Differenc
     rule = model.row(subject.kind, subject.name) if is_invalid_match(match) else None
     if rule is None:
         return
-    owner = owner_of(NbRow(subject.kind, rule), model.shared(_owner_rows))
+    variant, owner = _variant_and_owner(model, subject.kind, rule)
     name = _NUMERIC_NAME.search(match)
-    is_by_name = name and owner and name[1].startswith(owner.name.replace("-", "."))
     template = (
         N_("ACL {priority} ({match}): {error}")
         if subject.kind == "ACL"
@@ -70,7 +96,7 @@ def check_match(model: Model, subject: TableRow, row: Row) -> Iterator[Differenc
     )
     error = tr("the name of a set cannot start with a digit") if name else syntax_error(match)
     for parent, pods in _parents(model, subject, match):
-        yield (NameStartsWithDigit if is_by_name else InvalidMatch)(
+        yield variant(
             subject=subject,
             type="different",
             table=subject.kind,
@@ -83,6 +109,21 @@ def check_match(model: Model, subject: TableRow, row: Row) -> Iterator[Differenc
             belongs_to=owner,
             command=nbctl_command("list", subject.kind, subject.name),
         )
+
+
+def _variant_and_owner(model: Model, table: str, rule: Row) -> tuple[type[InvalidMatch], ObjectRef | None]:
+    """Only the ACLs of a Subnet and the policies of a Vpc have a match that a user writes."""
+    owner = owner_of(NbRow(table, rule), model.shared(_owner_rows))
+    name = _NUMERIC_NAME.search(rule["match"])
+    if name and owner and name[1].startswith(owner.name.replace("-", ".")):
+        return NameStartsWithDigit, owner
+    if table == POLICY and rule["priority"] == POD_GATEWAY_PRIORITY:
+        address = rule["match"].rpartition(" ")[2].partition(",")[0]
+        for key in model.lookup(PODS_WITH_NAT, address):
+            namespace, _, pod = key.partition("/")
+            return InvalidPodMatch, ObjectRef("Pod", pod, namespace=namespace)
+    is_generated = table == POLICY and owner is not None and owner.kind != "Vpc"
+    return InvalidGeneratedMatch if is_generated else InvalidMatch, owner
 
 
 def _owner_rows(model: Model) -> NbRows:

@@ -8,9 +8,12 @@ from typing import Any, NamedTuple
 import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path
+from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.network.services.endpoints import service_slices
-from tests.support.changed_rows import ChangedCluster
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from tests.support.changed_rows import REAL_FILE, ChangedCluster
 from tests.support.ovn_programs import needs_ovn
 from tests.support.problem_examples import patched
 from tests.support.saved import DIGIT_FILE, PEERING_FILE
@@ -120,6 +123,27 @@ STATES = {
         "static-mac-binding-add ovn-cluster-external 203.0.113.1 02:00:00:00:00:01",
         file=DEMO,
     ),
+    "policies of equal priority": State(
+        "default/client 198.51.100.7 icmp",
+        "undefined_path",
+        "",
+        "lr-policy-add ovn-cluster 29500 ip4 reroute 100.64.0.2 -- lr-policy-add ovn-cluster 29500 icmp4 reroute 100.64.0.3",
+    ),
+    "link-local address behind an external gateway": State(
+        "default/server 169.254.25.10 udp 53",
+        "link_local_leaves",
+        "29500",
+        "lr-policy-add ovn-cluster 29500 ip4 reroute 203.0.113.1",
+        file=DEMO,
+    ),
+    "underlay without load balancers": State(
+        "under/u1 svc/kube-system/kube-dns udp 53",
+        "leaves_untranslated",
+        "enableLb",
+        "clear Logical_Switch under-net load_balancer",
+        {"Subnet/under-net": {"enableLb": False}},
+        REAL_FILE,
+    ),
     "invalid ACL": State(
         "default/client shop/saver icmp",
         "row.invalid_match",
@@ -209,3 +233,69 @@ def test_pod_of_another_vpc_is_an_outside_client_of_a_load_balancer() -> None:
     trace = TraceQuery(("tenant-a/a1", "203.0.113.9", "tcp", "80")).run(cluster.session).trace
     assert trace.traced.outputs == ["b1.tenant-b"]
     assert not trace.diagnosis.find({"balanced_outside"})
+
+
+def diagnosis_of(cluster: ChangedCluster, connection: str) -> Diagnosis:
+    return TraceQuery(tuple(connection.split())).run(cluster.session).trace.diagnosis
+
+
+def test_generated_policy_with_an_invalid_match_is_neither_missing_nor_old() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    cluster.nbctl(
+        """set Logical_Router_Policy 1e4ba779 'match="ip4.src == $ovn.default.kube.ovn.worker_ip4,::1"'"""
+    )
+    keys = {finding.key for finding in Status().run(cluster.session).findings}
+    assert keys & {"row.invalid_match", "drift.subnet", "drift.old_row"} == {"row.invalid_match"}
+
+
+def test_invalid_policy_decides_about_a_packet_that_leaves_another_way() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    cluster.nbctl(f"lr-policy-add ovn-cluster 29500 '{TYPO}' reroute 100.64.0.2")
+    assert diagnosis_of(cluster, "default/client 198.51.100.7 icmp").deciding.key == "row.invalid_match"
+
+
+def test_port_in_the_gateway_groups_of_two_nodes() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    port = cluster.row("Logical_Switch_Port", "client.default")["_uuid"]
+    cluster.nbctl(f"add Port_Group ovn.default.kube.ovn.worker2 ports {port}")
+    assert diagnosis_of(cluster, "default/client 198.51.100.7 icmp").deciding.key == "drift.gateway_stale"
+
+
+def test_endpoint_that_the_load_balancer_lacks() -> None:
+    cluster = ChangedCluster()
+    backend = cluster.row("Load_Balancer", "cluster-udp-loadbalancer")["vips"]["10.96.0.10:53"].split(",")[0]
+    cluster.nbctl(f"--may-exist lb-add cluster-udp-loadbalancer 10.96.0.10:53 {backend} udp")
+    assert diagnosis_of(cluster, "default/client 10.96.0.10 udp 53").deciding.key == "omitted_endpoints"
+
+
+def test_mapping_to_a_port_that_does_not_exist() -> None:
+    cluster = ChangedCluster(DIGIT_FILE)
+    mappings = " ".join(f"""'ip_port_mappings:10.60.0.{host}="gone:10.60.0.9"'""" for host in (2, 3))
+    cluster.nbctl(f"{VIP} -- set Load_Balancer vpc-ten-b-tcp-load {mappings}")
+    difference = diagnosis_of(cluster, "tenant-b/b2 svc/tenant-b/slr-one tcp 80").network_difference
+    assert difference is not None and "=gone" in difference.title
+
+
+def test_next_hop_of_a_nat_gateway_without_a_pod() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    cluster.nbctl("lr-route-add ten-a 198.51.100.7/32 10.50.0.99")
+    cluster.add_object(
+        "VpcNatGateway", {"metadata": {"name": "gw9"}, "spec": {"vpc": "ten-a", "lanIp": "10.50.0.99"}}
+    )
+    diagnosis = diagnosis_of(cluster, OUT)
+    assert diagnosis.deciding.cause and diagnosis.deciding.cause.name == "gw9"
+    assert [step.key for step in diagnosis.next_steps] == ["unowned_address"]
+
+
+def test_missing_route_to_a_peer_has_its_next_hop() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    cluster.nbctl("lr-route-del ten-b 10.16.0.0/25")
+    cluster.patch_object("Vpc", "ten-b", spec={"staticRoutes": []})
+    assert "169.254.0.1" in diagnosis_of(cluster, FROM_PEER).next_steps[0].text
+
+
+def test_vip_of_a_rule_may_have_the_mac_address_of_its_gateway() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    mac = cluster.row("Logical_Router_Port", "ten-b-ten-b-net")["mac"]
+    cluster.nbctl(f"{VIP} -- lsp-set-addresses vip '{mac} 10.60.0.200' -- lsp-set-options vip arp_proxy=true")
+    assert not port_bindings(cluster.session).conflicts

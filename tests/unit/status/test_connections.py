@@ -98,6 +98,16 @@ def test_an_acl_does_not_explain_another_loss_of_its_pods(kind: str) -> None:
     assert (failure.problem is None) == (kind == "ACL")
 
 
+@pytest.mark.parametrize(("case", "is_blamed"), [("dhcp", False), ("router_port", True)])
+def test_only_a_row_that_the_connection_uses_is_blamed(case: str, is_blamed: bool) -> None:
+    problem = AnyDifference(
+        subject=row_subject("Subnet", "1"), type="missing", table="", case=case, affected=["a/1"]
+    )
+    check = TargetCheck("dns", 9, failures=[failure_of("1", "no_route")])
+    (failure,) = with_problems(PodConnections([check]), CheckResult([problem])).failures()
+    assert (failure.problem is problem) is is_blamed
+
+
 def test_a_root_is_as_serious_as_its_consequences_and_comes_before_them() -> None:
     other, root = Finding(Severity.WARNING, "a", ""), Finding(Severity.INFO, "b", "")
     effect = caused_by(Finding(Severity.CRITICAL, "c", ""), root)

@@ -23,11 +23,14 @@ from ko_tui.backend.model.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, causes_first, plain_facts
+from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.invalid_matches import InvalidMatch
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
+from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
 from ko_tui.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -43,6 +46,18 @@ _POD_ADVICE = {
     "dns": N_("See where the packet is lost: ko-tui trace {pod} {destination} udp 53"),
     "api": N_("See where the packet is lost: ko-tui trace {pod} {destination} tcp {port}"),
 }
+_MAY_BE_FILTERED = ("acl", "acl_default", "reject", LOST_REPLY, SERVICE_SUMMARY)
+_HARMLESS_ROWS = ("drift.port_dhcp", "drift.port_unsecured")
+# A ping to the gateway needs none of these:
+_ROUTED_CASES = ("balancer", "gateway")
+_ROUTED_ROWS = (
+    "drift.service",
+    "drift.nat",
+    "drift.egress_gateway",
+    "drift.gateway_member",
+    "drift.gateway_stale",
+    "drift.gateway_group",
+)
 _PARTIAL_PHRASES = {**TARGET_PHRASES, "dns": N_("the DNS servers"), "api": N_("the API servers")}
 
 
@@ -81,7 +96,21 @@ def _problem_on_path(
     faults = list(filter(_can_lose_packets, of_ends))
     if traced is not None and traced.severity is not Severity.INFO:
         return next((problem for problem in faults if problem.key == traced.key), traced)
-    return min(faults, key=lambda problem: isinstance(problem, PolicyDifference), default=None)
+    possible = (problem for problem in faults if _can_cause(problem, failure))
+    return min(possible, key=lambda problem: isinstance(problem, PolicyDifference), default=None)
+
+
+def _can_cause(problem: Problem, failure: FailedPodConnection) -> bool:
+    """Return whether a fault is in a part of the logical flows that a lost connection uses."""
+    if isinstance(problem, PolicyDifference):
+        return failure.reason in _MAY_BE_FILTERED
+    if isinstance(problem, Difference):
+        if problem.case == "dhcp" or problem.key in _HARMLESS_ROWS:
+            return False
+        return failure.target != "gateway" or not (
+            problem.case in _ROUTED_CASES or problem.key in _ROUTED_ROWS
+        )
+    return problem.is_in_flows or not isinstance(problem.subject, Nic)
 
 
 def _can_lose_packets(problem: Problem) -> bool:

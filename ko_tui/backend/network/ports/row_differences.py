@@ -130,6 +130,10 @@ class InOtherGatewayGroup(PortDifference, frozen=True):
     effect_of_many = N_("Their external traffic may leave through that node.")
     advice = N_("Make kube-ovn-controller route it again: {reroute}")
 
+    def affects(self, path: PacketPath) -> bool:
+        routing = path.routing
+        return routing is not None and routing.leaves and self.label == routing.source.pod_key
+
 
 class NoGatewayGroup(PortDifference, frozen=True):
     key = "drift.gateway_group"

@@ -20,7 +20,7 @@ from ko_tui.backend.network.subnets.rows.expected import (
 from ko_tui.backend.network.subnets.rows.keys import attached_balancers, switches_with
 from ko_tui.backend.network.writers.load_balancers import BALANCER, has_affinity, protocol_of, shared_names
 from ko_tui.backend.network.writers.services import ServiceVip
-from ko_tui.backend.network.writers.topology_rows import SWITCH
+from ko_tui.backend.network.writers.topology_rows import SWITCH, SWITCH_PORT
 from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import split_port
@@ -101,20 +101,21 @@ def balancers_with(model: Model, vip: str, protocol: str) -> list[WrittenVip]:
     return _find(model, ServiceVip(protocol, vip, []))
 
 
-def unmapped_backends(model: Model, vip: str, written: WrittenVip) -> list[str]:
-    """Return the backends behind a health check that are not in ``ip_port_mappings``. ovn-northd omits them."""
+def unmapped_backends(model: Model, vip: str, written: WrittenVip) -> dict[str, str]:
+    """Return the backends behind a health check for which ``ip_port_mappings`` has no existing port.
+
+    Each comes with the name that it has there, or "". ovn-northd omits these backends.
+    """
     row = model.row(BALANCER, written.uuid, ("health_check", "ip_port_mappings")) or {}
     checks = (model.row("Load_Balancer_Health_Check", uuid) for uuid in row.get("health_check", ()))
     if not any(check and check["vip"] == vip for check in checks):
-        return []
-    mapped = {address.strip("[]") for address in row["ip_port_mappings"]}
-    return sorted(
-        {
-            backend
-            for backend in written.backends.split(",")
-            if backend and split_port(backend)[0] not in mapped
-        }
-    )
+        return {}
+    mapped = {
+        address.strip("[]"): entry.partition(":")[0] for address, entry in row["ip_port_mappings"].items()
+    }
+    backends = sorted(filter(None, written.backends.split(",")))
+    ports = {backend: mapped.get(split_port(backend)[0], "") for backend in backends}
+    return {backend: port for backend, port in ports.items() if not model.uuid_of(SWITCH_PORT, port)}
 
 
 def _find(model: Model, entry: ServiceVip) -> list[WrittenVip]:

@@ -64,7 +64,7 @@ class ServiceRows(Difference, frozen=True, kw_only=True):
     many = N_("OVN is out of sync with {count} Services")
     advice = "{fix}"
     effects: ClassVar[Mapping[str, str]] = {
-        "vip": N_("OVN does not balance this port. Connections to it fail unless kube-proxy takes over."),
+        "vip": N_("OVN does not balance this port."),
         "old": N_("Connections that are sent to an old endpoint fail, or reach the wrong pod."),
         "some": N_("These endpoints get no connections from pods."),
         "affinity": N_("Connections do not follow the Service's sessionAffinity."),
@@ -91,10 +91,7 @@ class NoBackendWritten(ServiceRows, frozen=True):
 
 
 class UnservedSwitch(ServiceRows, frozen=True):
-    effect = N_(
-        "OVN does not balance these Services for pods in the subnet. Their connections fail unless "
-        "kube-proxy takes over."
-    )
+    effect = N_("OVN does not balance these Services for pods in the subnet.")
 
     @property
     def endpoints(self) -> Sequence[str]:
@@ -237,6 +234,12 @@ def _unmapped(
         if missing := [target for target in unmapped if target in entry.targets and host_of(target) in pods]:
             vip = _title(entry.vip, entry.protocol)
             seen = tr("{vip} has no ip_port_mappings for {backends}", vip=vip, backends=_first(missing))
+            if ports := [f"{host_of(target)}={unmapped[target]}" for target in missing if unmapped[target]]:
+                seen = tr(
+                    "ip_port_mappings of {vip} names ports that do not exist: {ports}",
+                    vip=vip,
+                    ports=_first(ports),
+                )
             difference = _difference(service, entry, item.name, "some", "missing", seen)
             yield replace(difference, column="ip_port_mappings", expected=",".join(missing))
 

@@ -20,6 +20,7 @@ from ko_tui.backend.paths.connection.legs import Legs, delivered_packet
 from ko_tui.backend.paths.connection.record import LeavesCluster, PathEnds, PathRecord, noting, reading
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
+from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -173,7 +174,7 @@ class Walk:
     def _keep_diversion(self, leg: TraceResult) -> None:
         """Name the route that sends a request out of the cluster, since its path cannot be read from there."""
         finding = leg.packet_diagnosis.of_packet
-        if finding.key == "rerouted_out" and not (leg.traced.is_reply or self.record.finding):
+        if finding.key in ("rerouted_out", UNTRANSLATED) and not (leg.traced.is_reply or self.record.finding):
             self.record.finding = replace(finding, verdict=Verdict.UNKNOWN, severity=Severity.UNKNOWN)
 
     def _by_network(self, host: Host, routed: Routed) -> tuple[Host, Routed]:

@@ -17,14 +17,15 @@ from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.diagnosis.field_to_change import field_to_change
+from ko_tui.backend.paths.diagnosis.install_rules import TO_PROXY
 from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import next_step, steps_by_flows
 from ko_tui.backend.paths.diagnosis.routing_subjects import routing_difference
 from ko_tui.backend.paths.diagnosis.rules import decide
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_balancers import balancer_cause
-from ko_tui.backend.paths.diagnosis.unused_rows import invalid_rule_notes
-from ko_tui.i18n import N_, join
+from ko_tui.backend.paths.diagnosis.unused_rows import WOULD_REROUTE, invalid_rule_notes
+from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 
@@ -72,7 +73,29 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
         *(() if decision.deciding.key == STALE else doubts(model.cluster)),
     )
     causes = (cause,) if cause is not None and cause.title else ()
-    return Diagnosis(findings, causes, tuple(with_cluster_options(step, model) for step in steps), difference)
+    advice = tuple(with_cluster_options(step, model) for step in steps)
+    return _led_by_fault(trace, Diagnosis(findings, causes, advice, difference))
+
+
+def _led_by_fault(trace: TracedPacket, diagnosis: Diagnosis) -> Diagnosis:
+    """Return the diagnosis of a packet that passes OVN by an unintended path, with the fault as its verdict."""
+    if not trace.flows.arrives or diagnosis.verdict in (Verdict.DROPPED, Verdict.PARTLY):
+        return diagnosis
+    fault = next((note for note in diagnosis.notes if note.facts.get(WOULD_REROUTE)), None)
+    if fault and diagnosis.verdict is not Verdict.DELIVERED and diagnosis.deciding.key != TO_PROXY:
+        title = tr("{fault} Without it: {result}", fault=fault.title, result=diagnosis.headline)
+    elif trace.has_undefined_path:
+        undefined = warning_note("undefined_path", tr("Rules of equal priority give it different results."))
+        fault = diagnosis.network_difference or undefined
+        title = fault.title
+    else:
+        return diagnosis
+    others = (finding for finding in diagnosis.findings if finding is not fault)
+    return replace(
+        diagnosis,
+        findings=(replace(fault, title=title, verdict=Verdict.UNKNOWN), *others),
+        next_steps=tuple(step for step in diagnosis.next_steps if step.key == fault.key),
+    )
 
 
 def _with_own_steps(

@@ -34,7 +34,7 @@ def field_to_change(
 ) -> Finding | None:
     """Return a finding with the object as its ``cause``, the fact ``field``, and a next step. Raises KoError."""
     key = decision.of_packet.key
-    if model.cluster.is_past:
+    if model.cluster.is_past or (key == "unowned_address" and decision.of_packet.cause):
         return None
     if key == "not_balanced" and decision.verdict is Verdict.DROPPED:
         return None if cause else _missing_balancer(trace, model)
@@ -82,6 +82,22 @@ def _missing_route(trace: TracedPacket, model: Model) -> Finding | None:
     is_connected = trace.destination.vpc == vpc.name and trace.destination.lsp
     if is_connected or vpc.name == model.flags.cluster_router:  # Kube-OVN writes these routes itself
         return None
+    return _new_route(trace, model, vpc, address)
+
+
+def _new_route(trace: TracedPacket, model: Model, vpc: Vpc, address: str) -> Finding:
+    from ko_tui.backend.paths.diagnosis.intended_hops import peer_address
+
+    owner = ObjectRef("Vpc", vpc.name)
+    peers = {peering.remote_vpc for peering in vpc.spec.vpc_peerings}
+    for subnet in model.objects(Subnet):
+        network = next((cidr for cidr in subnet.cidrs if in_networks(address, cidr)), "")
+        is_target = network and subnet.vpc in peers and trace.destination.vpc in ("", subnet.vpc)
+        if is_target and (hop := peer_address(model, vpc.name, subnet.vpc, address)):
+            advice = N_(
+                "Vpc {name} is peered with {peer}. Add {network} with nextHopIP {hop} to its {field}: {command}"
+            )
+            return _edit(advice, owner, "spec.staticRoutes", peer=subnet.vpc, network=network, hop=hop)
     return _edit(N_("Add a route to {field} of {kind} {name}: {command}"), owner, "spec.staticRoutes")
 
 
@@ -96,7 +112,7 @@ def _missing_balancer(trace: TracedPacket, model: Model) -> Finding | None:
     return _edit(advice, ObjectRef("Subnet", subnet.name), "spec.enableLb")
 
 
-def _edit(template: str, owner: ObjectRef, field: str) -> Finding:
+def _edit(template: str, owner: ObjectRef, field: str, **values: str) -> Finding:
     command = kubectl_command("edit", owner.kind, owner.path)
-    advice = tr(template, field=field, kind=owner.kind, name=owner.path, command=command)
+    advice = tr(template, field=field, kind=owner.kind, name=owner.path, command=command, **values)
     return Finding(Severity.INFO, FIELD, "", next_step=advice, facts={FIELD: field}, cause=owner)

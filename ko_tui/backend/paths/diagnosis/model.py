@@ -21,6 +21,7 @@ PATH_UNREAD = "path_unread"  # the key for a packet that passes a subject which 
 UNCONFIRMED = "drop_unconfirmed"  # the key for a loss by flows that a node may not have
 TO_ITSELF = "to_itself"  # the key for a packet that stays in the kernel of its sender
 ENDPOINT_NOTES = frozenset({"random_endpoint", "shown_endpoint", "responding_endpoints"})
+TIE = "equal_priority"  # the key of the note that several flows match
 OFFER_PROBE = "probe"  # the key of a next step
 BETWEEN_NODES = "between_nodes"
 KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
@@ -165,7 +166,11 @@ class Diagnosis(Struct, frozen=True):
         if hops and deciding.facts.get("is_inside_pod"):
             *passed, pod = hops[:1] if deciding.facts.get("is_sender", True) else hops
             return [*passed, replace(pod, kind="drop")]
-        if hops and deciding.key == "no_route":
+        if (
+            hops
+            and deciding.verdict is Verdict.DROPPED
+            and (deciding.key == "no_route" or hops[-1].kind == "controller")
+        ):
             return [*hops[:-1], replace(hops[-1], kind="drop")]
         return hops[:1] if self.find({TO_ITSELF}) else hops
 

@@ -13,7 +13,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import address_set
-from ko_tui.backend.model.unread import read_if_available
+from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.paths.diagnosis.deciding_route import diversion, rerouting_policy
 from ko_tui.backend.paths.diagnosis.endpoint_rules import (
     is_on_physical_network,
@@ -94,9 +94,14 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
     if not port:
         return None
     title = tr("No port has {target}, the next hop behind router port {port}.", target=hop, port=port)
-    return verdict_finding(
+    loss = verdict_finding(
         "unowned_address", Verdict.DROPPED, title, text_for("next.unowned_address", target=hop)
     )
+    if hop != trace.last_hop:  # it is the destination itself
+        return loss
+    from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
+
+    return read_or(loss, with_intended_owner, model, loss, trace.last_stage.datapath, hop)
 
 
 def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.finding import Finding, Severity
@@ -71,7 +72,7 @@ def _suspects(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[O
     if trace.is_service_request and (has_failed or has_other_endpoints(trace, model)):
         yield ObjectRef("Service", target.name, namespace=target.namespace)
     is_detour = routing.leaves and target.kind in WORKLOAD_KINDS and not target.host_network
-    if has_failed or is_detour:
+    if has_failed or is_detour or trace.has_undefined_path or _uses_group_of_other_node(trace):
         yield from (ObjectRef("Vpc", name) for name in (trace.source.vpc, target.vpc, *routing.routers))
         yield from (ObjectRef("Subnet", name) for name in (trace.source.switch, target.switch))
         yield ObjectRef("Node", target.node)
@@ -81,6 +82,14 @@ def _suspects(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[O
         yield from _ignored_vpcs(model, routing)
     if routing.routers and target.kind == "address":
         yield from _gateways(trace, model, routing)
+
+
+def _uses_group_of_other_node(trace: TracedPacket) -> bool:
+    """Return whether the policy for a port group of the sender's subnet leads to another node than the sender's."""
+    source = trace.source
+    if not trace.goes_to_nodes or trace.last_route is None or f"{NODE_PORT}{source.node}" in trace.outputs:
+        return False
+    return f".src == ${source.switch.replace('-', '.')}." in trace.last_route.stage.match
 
 
 def _gateways(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[ObjectRef]:

@@ -31,6 +31,7 @@ from ko_tui.backend.paths.diagnosis import (
     gateway_rules,
     guest_rules,
     install_rules,
+    internal_addresses,
     kernel_rules,
     node_rules,
     route_rules,
@@ -98,6 +99,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     node_rules.too_many_recirculations,
     route_rules.learned_route,
     # OVN passes it on, and something else decides.
+    internal_addresses.link_local_leaves,
     exit_rules.leaves_untranslated,
     exit_rules.hidden_behind_nodes,
     endpoint_rules.reply,
@@ -113,6 +115,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     install_rules.policy_not_checked,
     service_rules.unused_cluster_ip,
     route_rules.subnet_gateway_problem,
+    internal_addresses.cluster_ip_leaves,
     exit_rules.leaves_ovn,
     kernel_rules.sender_selects_nic,
     kernel_rules.receiver_selects_nic,

@@ -170,13 +170,13 @@ def without_endpoints(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def has_other_endpoints(trace: TracedPacket, model: Model) -> bool:
-    """Return whether a Service has more or fewer ready endpoints than the load balancer on the path has backends."""
+    """Return whether a Service has other ready endpoints than the load balancer on the path."""
     backends = load_balancer_backends(trace.flows.trace)
     port = served_port(trace)
     if not backends or port is None:
         return False
     ready = ready_endpoints(model.cluster, trace.destination, port.name, trace.packet.family)
-    return len(ready) != len(backends)
+    return {host_of(endpoint.address) for endpoint in ready} != set(map(host_of, backends))
 
 
 def no_endpoint_finding(service: Endpoint) -> Finding:

@@ -130,6 +130,11 @@ class TracedPacket(Struct, frozen=True, dict=True):
         return {stage.datapath for stage in self.flows.stages}
 
     @property
+    def has_undefined_path(self) -> bool:
+        """Whether it matches flows of equal priority with different results."""
+        return any(note.facts.get("changes_path") for note in self.observed.notes)
+
+    @property
     def stays_on_switch(self) -> bool:
         return self.datapaths == {self.source.switch}
 

@@ -31,7 +31,7 @@ def balancer_cause(trace: TracedPacket, model: Model, decision: Diagnosis) -> Fi
     written = balancers_with(model, vip, str(trace.packet.protocol))
     own = next((item for item in written if trace.source.switch in switches_with(model, item.uuid)), None)
     if key == "no_backend":
-        return _without_backend(trace, model, unmapped_backends(model, vip, own) if own else [])
+        return _without_backend(trace, model, list(unmapped_backends(model, vip, own)) if own else [])
     if own is None:
         return _in_other_vpc(trace, model) if written else None
     title = tr(

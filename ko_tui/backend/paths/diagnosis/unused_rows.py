@@ -29,8 +29,9 @@ from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
+WOULD_REROUTE = "would_reroute"  # the fact that an invalid policy is meant to give this packet its next hop
 _POLICY = "Logical_Router_Policy"
-_ADDRESS_TEST = regex(r"\bip[46]?\.(src|dst) *==? *([$\w.:/-]+)")
+_ADDRESS_TEST = regex(r"\bip[46]?\.(src|dst) *==? *([$\w.:/,-]+)")
 
 
 def unused_route(trace: TracedPacket, model: Model) -> str:
@@ -74,8 +75,11 @@ def invalid_reroute(trace: TracedPacket, model: Model, router: str) -> Finding |
 def invalid_rule_notes(trace: TracedPacket, model: Model) -> Iterator[Finding]:
     """Yield the invalid policies and Subnet ACLs on a path, unless they are clearly for other addresses."""
     for step, policy in _invalid_policies_passed(trace, model):
-        if _names_packet(model, policy["match"], step) is not False:
-            yield from _findings(model, _POLICY, policy["_uuid"])
+        is_named = _names_packet(model, policy["match"], step)
+        if is_named is not False:
+            facts = {WOULD_REROUTE: bool(is_named and policy["nexthops"])}
+            for finding in _findings(model, _POLICY, policy["_uuid"]):
+                yield replace(finding, facts={**finding.facts, **facts})
     switches = {step.datapath: step for step in trace.flows.stages if step.stage.name.startswith("ls_")}
     for subnet in read_or((), model.objects, Subnet):
         if subnet.name in switches and any(is_invalid_match(acl.match) for acl in subnet.spec.acls):
@@ -117,7 +121,7 @@ def _names_packet(model: Model, match: str, step: ExplainedStage) -> bool | None
             members = _address_sets(model).get(value[1:])
             results.add(None if members is None else in_networks(address, members))
         else:
-            results.add(in_networks(address, value) if parse_network(value) else None)
+            results.add(in_networks(address, value) if parse_network(value.partition(",")[0]) else None)
     if "||" in match or "!" in match or not results:
         return None
     return False if False in results else all(results) or None

@@ -18,6 +18,7 @@ from ko_tui.backend.model.names.lookup import check_port, known_names
 from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
+from ko_tui.backend.paths.diagnosis.model import TIE
 from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan, TraceResult
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
 from ko_tui.catalog import text_for
@@ -37,6 +38,7 @@ from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_net
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
+_REFUSES = regex(r"\bdrop;|\breject\b|reg8\[1[78]\] = 1")  # the bits are the verdicts of ACLs (ovn-northd(8))
 _NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")
 
 
@@ -197,23 +199,21 @@ def simulation_notes(simulator: Simulator, simulation: Simulation) -> list[Findi
     for match in simulation.missing_sets:
         text = tr("A rule has no effect, because its address set does not exist: {match}", match=match)
         notes.append(warning_note("missing_address_set", text, match=match))
-    return notes + [
-        warning_note("equal_priority", text) for text in equal_priority_notes(simulator, simulation)
-    ]
+    return notes + equal_priority_notes(simulator, simulation)
 
 
-def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> list[str]:
+def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> list[Finding]:
     """Return a note for each table where several flows match. Open vSwitch does not define which one it takes."""
     return list(dict.fromkeys(_equal_priority_notes(simulator, simulation)))
 
 
-def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Iterator[str]:
+def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Iterator[Finding]:
     for step in simulation.steps:
         if step.flow is None:
             continue
         rivals = simulator.index.stage(step.datapath, step.pipeline, step.table).rivals(step.state, step.flow)
         if rivals:
-            yield tr(
+            text = tr(
                 "{stage} of {datapath}: several flows of priority {priority} match, and each node may "
                 "choose a different one: {choices}.",
                 stage=step.flow.name,
@@ -221,6 +221,14 @@ def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Itera
                 priority=step.flow.priority,
                 choices=text_for("join.list").join(map(_describe_choice, (step.flow, *rivals))),
             )
+            differs = any(_result(rival) != _result(step.flow) for rival in rivals)
+            yield warning_note(TIE, text, changes_path=differs)
+
+
+def _result(flow: CompiledFlow) -> tuple[list[str], bool]:
+    """Return the next hop that a flow sets, and whether it refuses the packet."""
+    hops = _NEXT_HOP.findall(flow.actions_text) if flow.name in ("lr_in_ip_routing", "lr_in_policy") else []
+    return hops, bool(_REFUSES.search(flow.actions_text))
 
 
 def _describe_choice(flow: CompiledFlow) -> str:

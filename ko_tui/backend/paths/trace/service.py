@@ -19,11 +19,13 @@ from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.outcome import is_blocked_by_policy
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.simulator import update_simulator
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.backend.network.services.endpoints import backend_pods
+from ko_tui.backend.network.services.endpoints import backend_pods, ready_endpoints
 from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, SERVICE_SUMMARY, Diagnosis, NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
+from ko_tui.backend.paths.diagnosis.service_rules import served_port
 from ko_tui.backend.paths.trace.connection_check import BackendCheck, ConnectionCheck
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.deciding_packet import SECOND_PACKET
@@ -38,6 +40,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict, combined_verdict
 
+OMITTED = "omitted_endpoints"
 MAX_NAMED = 3  # endpoints in one sentence
 MAX_NODES = 30  # of the endpoints, whose state is read; each takes four execs
 
@@ -82,6 +85,36 @@ def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | No
         diagnosis = _with_unread_nodes(diagnosis, service, nodes)
     flows = replace(result.flows, endpoints=dict(problems))
     return replace(result, flows=flows, packet_diagnosis=diagnosis, choices=choices)
+
+
+@trace_check
+def with_omitted_endpoints(cluster: Cluster, result: TraceResult) -> TraceResult:
+    """Return a working trace to a Service with the ready endpoints that its flow does not balance to.
+
+    With a wrong row that is a partial failure. Otherwise it is a note: health checks and traffic policies omit some.
+    """
+    plan = result.plan
+    used = set(map(host_of, result.service_endpoints))
+    if not used or not result.works or plan.proxied or plan.request.backend or cluster.is_past:
+        return result
+    port = served_port(result.traced)
+    ready = read_or((), ready_endpoints, cluster, plan.service, port.name, plan.packet.family) if port else ()
+    omitted = [endpoint.address for endpoint in ready if host_of(endpoint.address) not in used]
+    if len(omitted) in (0, len(ready)):
+        return result
+    title = tr(
+        "OVN sends no connections to {count} of {total} ready endpoints of {end}: {endpoints}.",
+        count=len(omitted),
+        total=len(ready),
+        end=plan.service.key,
+        endpoints=_name_endpoints(cluster, plan.service, omitted),
+    )
+    difference = result.diagnosis.network_difference
+    if difference is None:
+        return result.with_later_notes(warning_note(OMITTED, title))
+    diagnosis = result.packet_diagnosis.preceded_by(verdict_finding(OMITTED, Verdict.PARTLY, title))
+    steps = tuple(step for step in diagnosis.next_steps if step.key == difference.key)
+    return replace(result, packet_diagnosis=replace(diagnosis, next_steps=steps))
 
 
 @trace_check
@@ -215,7 +248,8 @@ def _choices(
 def _needs_summary(diagnosis: Diagnosis, problems: Problems) -> bool:
     """Return whether the endpoints add something to the verdict on the one traced packet."""
     if not any(problems.values()):
-        return bool(problems) and diagnosis.verdict is not Verdict.PARTLY
+        is_fault = "difference" in diagnosis.deciding.facts
+        return bool(problems) and diagnosis.verdict is not Verdict.PARTLY and not is_fault
     return diagnosis.arrives or not all(problems.values())
 
 

@@ -26,7 +26,7 @@ from ko_tui.backend.paths.trace.return_path import (
     why_ignored,
 )
 from ko_tui.backend.paths.trace.run import run_trace
-from ko_tui.backend.paths.trace.service import with_endpoints
+from ko_tui.backend.paths.trace.service import with_endpoints, with_omitted_endpoints
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.conntrack import Tracker
@@ -52,6 +52,7 @@ def trace_whole_path(
     with collecting_crashes() as crashes:
         result = run_trace(cluster, plan, cancel=cancel, connections=connections)
         result = with_endpoints(cluster, result, cancel=cancel)
+        result = with_omitted_endpoints(cluster, result)
         result = with_selection_note(cluster, result, cancel=cancel)
         result = with_path_after_reply(cluster, result, cancel=cancel)
     return with_crashes(result, crashes)

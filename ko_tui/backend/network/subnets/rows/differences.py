@@ -74,10 +74,7 @@ class VpcRows(RoutingDifference, frozen=True):
     effects: ClassVar[Mapping[str, str]] = {
         "route": N_("Packets for this route take another one, or are dropped."),
         "policy": N_("Packets that match the policy are not allowed, dropped or rerouted as specified."),
-        "balancer": N_(
-            "OVN does not balance the Services that belong in this load balancer. Connections to them fail "
-            "unless kube-proxy takes over."
-        ),
+        "balancer": N_("OVN does not balance the Services that belong in this load balancer."),
         "peering": N_("The two VPCs cannot reach each other."),
         "external": N_("The VPC cannot reach its external network, and its EIPs do not work."),
         "bfd": N_("BFD sessions stay down, so egress gateways that use BFD get no traffic."),
@@ -106,10 +103,7 @@ class SubnetRows(RoutingDifference, frozen=True):
             "Traffic between this underlay subnet and other networks takes the wrong gateway, or is dropped."
         ),
         "route": N_("Packets from the subnet take another route, or are dropped."),
-        "balancer": N_(
-            "OVN does not balance these Services for pods in the subnet. Their connections fail unless "
-            "kube-proxy takes over."
-        ),
+        "balancer": N_("OVN does not balance these Services for pods in the subnet."),
         "dhcp": N_("VMs in the subnet get no address, or wrong settings, by DHCP or router advertisement."),
         "address": N_("OVN does not deliver packets to the address of this port."),
     }

@@ -17,6 +17,7 @@ from ko_tui.backend.model.releases import always_shares_balancers, is_recorded
 from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import Difference, describe_values, last_change, nbctl_command
+from ko_tui.backend.network.invalid_matches import has_invalid_version
 from ko_tui.backend.network.subnets.rows.differences import NatRows
 from ko_tui.backend.network.subnets.rows.effects import (
     affected_pods,
@@ -147,7 +148,7 @@ class _RowOwner:
     def compare_row(self, key: NetworkRowKey, wanted: Sequence[Row]) -> Iterator[Difference]:
         """Yield a difference if no row has a key, and for each value of a row that equals none of ``wanted``."""
         rows = find_rows(self._model, key)
-        if not rows:
+        if not rows and not self._is_invalid(key, wanted[0]):
             yield self.missing(key)
         for row in rows:
             if key.table == NAT and _changes(NAT, wanted[0], row) and (rival := self._rival(key, row)):
@@ -161,6 +162,11 @@ class _RowOwner:
                 yield from self._compare_vips(key, row["_uuid"], wanted[0]["vips"])
             if key.table == NAT:
                 yield from self._compare_nat_port(key, row, wanted[0].get("logical_port") or "")
+
+    def _is_invalid(self, key: NetworkRowKey, wanted: Row) -> bool:
+        """Return whether a generated policy exists with an invalid match, which is a problem of its own."""
+        is_generated = key.table == POLICY and self._item.kind != "Vpc"
+        return is_generated and has_invalid_version(self._model, key.parent, wanted)
 
     def _compare_nat_port(self, key: NetworkRowKey, row: Row, expected: str) -> Iterator[Difference]:
         """Yield the port on whose node a FIP is translated, if it is not the rule's and lacks the internal address."""

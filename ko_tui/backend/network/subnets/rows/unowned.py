@@ -45,6 +45,7 @@ from ko_tui.backend.network.writers.northbound_draft import has_ids
 from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import split_addresses
+from ko_tui.ovn.language.validity import is_invalid_match
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 
@@ -125,7 +126,7 @@ def _translated_addresses(pod: Pod) -> Iterator[tuple[str, str]]:
         yield from ((address, pod.key) for address in split_addresses(pod.ovn_annotation("ip_address")))
 
 
-_PODS_WITH_NAT: Index[str] = Index("Pod", _translated_addresses)
+PODS_WITH_NAT: Index[str] = Index("Pod", _translated_addresses)
 _NAT_SOURCES: Index[str] = Index(NAT, lambda row: ((row["logical_ip"], row["_uuid"]),), ("logical_ip",))
 
 
@@ -164,6 +165,8 @@ def check_policy(model: Model, _: Subject, row: Row) -> Iterator[Difference]:
 
 def _decides(model: Model, policy: Row) -> bool:
     """Return whether a policy can send a packet elsewhere: it reroutes or drops, and no set in its match is empty."""
+    if is_invalid_match(policy["match"]):
+        return False
     sets = [word[1:] for word in policy["match"].split() if word.startswith("$")]
     return policy["action"] != "allow" and all(_has_members(model, name) for name in sets)
 
@@ -203,7 +206,7 @@ def _gateways(model: Model, vpc: str) -> set[str]:
 def check_nat(model: Model, _: Subject, row: Row) -> Iterator[Difference]:
     """Yield a NAT rule that neither a rule object nor a pod asks for. The controller does not mark its own."""
     key = _unwanted_key(model, NAT, row, "OvnFip", "OvnSnatRule")
-    if key is None or model.lookup(_PODS_WITH_NAT, row["logical_ip"]):
+    if key is None or model.lookup(PODS_WITH_NAT, row["logical_ip"]):
         return
     rules = (rule for kind in OVN_NAT_KINDS.values() for rule in model.objects(kind))
     changing = (rule for rule in rules if rule.metadata.deletion_timestamp or not rule.status.ready)

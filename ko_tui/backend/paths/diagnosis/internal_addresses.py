@@ -1,0 +1,107 @@
+"""Rules for packets that leave to a physical network although their destination exists only in the cluster."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.facts.static_routes import POD_GATEWAY_PRIORITY
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.diagnosis.deciding_route import route_name
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.verdict import Verdict
+
+UNTRANSLATED = "leaves_untranslated"
+_LINK_LOCAL = (
+    "169.254.0.0/16"  # routers do not forward it (RFC 3927, section 2.7), but a gateway may serve it
+)
+
+
+def cluster_ip_leaves(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a request for a Service that an underlay subnet hands to its physical gateway untranslated."""
+    if (
+        not trace.needs_load_balancer
+        or trace.is_load_balanced
+        or trace.packet.ip_dst not in trace.destination.ips
+    ):
+        return None
+    if not trace.goes_to_physical_network or not trace.stays_on_switch:
+        return None
+    switch = trace.source.switch
+    title = tr(
+        "Subnet {switch} does not translate {address} of {end}, and sends it to the physical gateway. It is lost "
+        "unless that routes cluster IPs to a node.",
+        switch=switch,
+        address=trace.packet.ip_dst,
+        end=trace.destination.key,
+    )
+    subnet = model.object(Subnet, switch)
+    advice = tr("See ko-tui status.")
+    if model.flags.enable_lb is False:
+        advice = tr(
+            "Check that the physical gateway has that route. If not, add it, or set u2oInterconnection: true in "
+            "subnet {switch}.",
+            switch=switch,
+        )
+    elif subnet and subnet.spec.enable_lb is False:
+        title = join(" ", (title, tr("The subnet has enableLb: false.")))
+        advice = tr("Set enableLb to true: kubectl edit subnet {switch}", switch=switch)
+    return verdict_finding(UNTRANSLATED, Verdict.LEFT, title, advice)
+
+
+def link_local_leaves(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a request for a link-local address, as of a node's DNS cache, that goes to a physical gateway."""
+    source = trace.source
+    address = trace.packet.ip_dst
+    if source.kind not in WORKLOAD_KINDS or trace.is_reply or not in_networks(address, _LINK_LOCAL):
+        return None
+    if trace.last_address() not in ("", address) or not _goes_to_physical_gateway(trace):
+        return None
+    if read_or(False, Stack(model, source.node, "", 4).is_local, address):
+        verdict = Verdict.DROPPED
+        fact = tr("{address} is a local address of node {node}.", address=address, node=source.node)
+    else:
+        verdict = Verdict.UNKNOWN
+        fact = tr("Routers do not forward the link-local address {address}.", address=address)
+    advice = ""
+    if model.flags.cluster_router in trace.datapaths and not model.flags.node_local_dns_ip:
+        advice = tr(
+            "For a DNS cache on each node, start kube-ovn-controller with --node-local-dns-ip={address}.",
+            address=address,
+        )
+    title = join(" ", (_describe_exit(trace, model), fact))
+    return verdict_finding("link_local_leaves", verdict, title, advice, address=address)
+
+
+def _goes_to_physical_gateway(trace: TracedPacket) -> bool:
+    if trace.stays_on_switch:
+        return trace.goes_to_physical_network and not in_networks(trace.packet.ip_dst, trace.source.cidr)
+    if trace.last_hop in ("", trace.packet.ip_dst):
+        return False
+    if not trace.unresolved_hop:
+        return trace.goes_to_physical_network
+    lines = (line for _, stage in trace.flows.trace.stages() for line in stage.lines)
+    return any(line.output is not None and line.output.type == "localnet" for line in lines)
+
+
+def _describe_exit(trace: TracedPacket, model: Model) -> str:
+    if trace.last_route is None:
+        return tr(
+            "Subnet {switch} sends it to the physical gateway, not to the node.", switch=trace.source.switch
+        )
+    stage = trace.last_route.stage
+    if stage.name != "lr_in_policy":
+        return tr("Route {route} sends it to an external gateway, not to the node.", route=route_name(stage))
+    pod = model.object(Pod, trace.source.pod_key) if stage.priority == POD_GATEWAY_PRIORITY else None
+    name = next(filter(pod.ovn_annotation, ("eip", "snat", "north_gateway")), "") if pod else ""
+    return tr(
+        "Router policy {priority} ({origin}) sends it to external gateway {hop}, not to the node.",
+        priority=stage.priority,
+        origin=tr("from the pod's annotation ovn.kubernetes.io/{name}", name=name) if name else stage.match,
+        hop=trace.last_hop,
+    )
