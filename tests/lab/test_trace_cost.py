@@ -87,9 +87,10 @@ def test_a_trace_between_pods_reads_the_kernel_of_each_node_once(running_lab: Ru
 
 def test_the_objects_of_flows_come_from_the_copy(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
-        cookies = [
-            uuid[:8] for uuid in session.delayed.run(lambda: session.database("sb")).table("Logical_Flow")
-        ]
+        flows = session.delayed.run(lambda: session.database("sb")).table("Logical_Flow").rows()
+        # The owner of an ACL is read by queries until another flow has needed the copy, and UUIDs are random.
+        acls_last = sorted(flows, key=lambda flow: "acl" in flow["external_ids"].get("stage-name", ""))
+        cookies = [flow["_uuid"][:8] for flow in acls_last]
         objects = flow_objects(session, cookies)
         assert len(session.pods_that_ran("query")) == 1
         session.runner.reads_selectively = False

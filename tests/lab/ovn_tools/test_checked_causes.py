@@ -13,7 +13,7 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from tests.support.changed_rows import REAL_FILE, ChangedCluster
+from tests.support.changed_rows import ChangedCluster
 from tests.support.ovn_programs import needs_ovn
 from tests.support.problem_examples import patched
 from tests.support.saved import DIGIT_FILE, PEERING_FILE
@@ -127,7 +127,8 @@ STATES = {
         "default/client 198.51.100.7 icmp",
         "undefined_path",
         "",
-        "lr-policy-add ovn-cluster 29500 ip4 reroute 100.64.0.2 -- lr-policy-add ovn-cluster 29500 icmp4 reroute 100.64.0.3",
+        "lr-policy-add ovn-cluster 29500 ip4 reroute 100.64.0.2 -- "
+        "lr-policy-add ovn-cluster 29500 icmp4 reroute 100.64.0.3",
     ),
     "link-local address behind an external gateway": State(
         "default/server 169.254.25.10 udp 53",
@@ -137,12 +138,12 @@ STATES = {
         file=DEMO,
     ),
     "underlay without load balancers": State(
-        "under/u1 svc/kube-system/kube-dns udp 53",
+        "default/underlay svc/kube-system/kube-dns udp 53",
         "leaves_untranslated",
         "enableLb",
-        "clear Logical_Switch under-net load_balancer",
-        {"Subnet/under-net": {"enableLb": False}},
-        REAL_FILE,
+        "clear Logical_Switch vlan100 load_balancer",
+        {"Subnet/vlan100": {"enableLb": False}},
+        DEMO,
     ),
     "invalid ACL": State(
         "default/client shop/saver icmp",
@@ -262,10 +263,11 @@ def test_port_in_the_gateway_groups_of_two_nodes() -> None:
 
 
 def test_endpoint_that_the_load_balancer_lacks() -> None:
-    cluster = ChangedCluster()
+    cluster = ChangedCluster(DEMO)
     backend = cluster.row("Load_Balancer", "cluster-udp-loadbalancer")["vips"]["10.96.0.10:53"].split(",")[0]
     cluster.nbctl(f"--may-exist lb-add cluster-udp-loadbalancer 10.96.0.10:53 {backend} udp")
-    assert diagnosis_of(cluster, "default/client 10.96.0.10 udp 53").deciding.key == "omitted_endpoints"
+    diagnosis = diagnosis_of(cluster, "default/client 10.96.0.10 udp 53")
+    assert (diagnosis.deciding.key, diagnosis.next_steps[0].key) == ("omitted_endpoints", "drift.service")
 
 
 def test_mapping_to_a_port_that_does_not_exist() -> None:

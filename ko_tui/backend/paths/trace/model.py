@@ -264,6 +264,8 @@ class TraceResult(Struct, frozen=True, dict=True):
         reply = self.return_path
         if reply is None or self.is_end_to_end:
             return self.packet_diagnosis
+        if self.packet_diagnosis.network_difference and not reply.why:
+            return self.packet_diagnosis
         steps = reply.result.diagnosis.next_steps if reply.why else reply.next_steps
         return replace(self.packet_diagnosis, next_steps=steps or self.packet_diagnosis.next_steps)
 
