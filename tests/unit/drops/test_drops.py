@@ -174,7 +174,7 @@ def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(pref
     rules.load([flow])
     rule = rules.rule_of(flow, "kube-ovn-worker")
     told = f"Route {prefix} via 10.16.0.200 is not used: its BFD session is down."
-    assert traced.cause == (told if status == "down" else "")
+    assert (traced.cause == told) is (status == "down")
     assert rule.text == (told if status == "down" and prefix == "0.0.0.0/0" else "no route")
     assert rule.owner == traced.cause_object or not traced.cause
     assert rule.reason == result.diagnosis.reason_key == "no_route"

@@ -56,7 +56,8 @@ class NoReadyAddress(NoReadyPods, frozen=True):
 class NoNamedPort(NoReadyPods, frozen=True):
     title = N_("No ready pod of {name} has a container port with the name and protocol of its targetPort")
     advice = N_(
-        "Correct targetPort, or name the port in the pods: kubectl describe pods -n {namespace} -l {selector}"
+        "Correct targetPort, or name the port in the pods. "
+        "See their ports: kubectl describe pods -n {namespace} -l {selector}"
     )
 
 
