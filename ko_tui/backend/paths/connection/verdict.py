@@ -331,9 +331,10 @@ def _with_success(result: TraceResult, walks: Sequence[Walk]) -> TraceResult:
     finding = verdict_finding(
         "delivered", Verdict.DELIVERED, title, is_before_ovn=walks[0].legs.last_request is None
     )
-    diagnosis = replace(
-        result.packet_diagnosis.without_notes(KERNEL_ROUTES).preceded_by(finding), causes=(), next_steps=()
-    )
+    diagnosis = result.packet_diagnosis.without_notes(KERNEL_ROUTES).preceded_by(finding)
+    difference = diagnosis.network_difference
+    steps = tuple(step for step in diagnosis.next_steps if difference and step.key == difference.key)
+    diagnosis = replace(diagnosis, causes=(), next_steps=steps)
     return replace(
         result,
         packet_diagnosis=diagnosis,

@@ -13,6 +13,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.gateways.pods import treats_alike
+from ko_tui.backend.network.invalid_matches import InvalidMatch
 from ko_tui.backend.paths.diagnosis.cause import rules_selecting
 from ko_tui.backend.paths.reach.likeness import Kinds
 from ko_tui.backend.paths.reach.named_senders import NamedSenders
@@ -35,7 +36,7 @@ _ADDRESS_OR_PORT = regex(r'"[^"]+"|[0-9a-f.:]{7,}')
 _MAY_RETURN = (Fate.ANSWERED, Fate.DROPPED)  # OVN itself sends a reply or a reset to the source
 _WORKS = (Ending(Fate.DELIVERED),)
 _ABOUT_MEMBERSHIP = frozenset(
-    {"no_node_policy", "not_in_group", "no_pod_policy", "unused_policy", "row.invalid_match"}
+    {"no_node_policy", "not_in_group", "no_pod_policy", "unused_policy", InvalidMatch.key}
 )
 """The keys of findings that read an address set which no flow names."""
 
