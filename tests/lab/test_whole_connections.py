@@ -3,9 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
 
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.question import fresh_facts
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.status import node_connections
+from ko_tui.backend.commands.status.query import Status
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import RunningLab
@@ -61,3 +67,25 @@ def test_the_probe_finds_what_cannot_be_read(lab: RunningLab) -> None:
     with changed(lab, f"{CLIENT}: iptables -A {rule}", f"{CLIENT}: iptables -D {rule}"):
         assert run_json(lab, "why", CLIENT).status == 3
         assert "connection.dns" in dict(alarms(lab, "why", CLIENT, "--probe"))
+
+
+def test_two_rules_are_two_causes(lab: RunningLab) -> None:
+    rules = "iptables -A OUTPUT -p icmp -j DROP; iptables -A OUTPUT -p udp -j DROP"
+    with changed(lab, f"{CLIENT}: {rules}", f"{CLIENT}: iptables -F"):
+        assert dict(alarms(lab, "why", CLIENT)).keys() == {"connection.gateway", "connection.dns"}
+
+
+def test_a_repeated_status_keeps_a_loss_until_it_ends(
+    lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(node_connections, "FAILURE_SECONDS", 0)
+    server = "kube-system/coredns-7d9c4-abcde"
+    with closing(open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=True))) as session:
+
+        def has_loss() -> bool:
+            with fresh_facts():
+                return any(finding.key == "unreachable.dns" for finding in Status().run(session).findings)
+
+        with changed(lab, f"{server}: iptables -A INPUT -p udp -j DROP", f"{server}: iptables -F"):
+            assert [has_loss(), has_loss(), has_loss()] == [True] * 3
+        assert not has_loss()

@@ -267,7 +267,7 @@ def test_endpoint_that_the_load_balancer_lacks() -> None:
     backend = cluster.row("Load_Balancer", "cluster-udp-loadbalancer")["vips"]["10.96.0.10:53"].split(",")[0]
     cluster.nbctl(f"--may-exist lb-add cluster-udp-loadbalancer 10.96.0.10:53 {backend} udp")
     diagnosis = diagnosis_of(cluster, "default/client 10.96.0.10 udp 53")
-    assert (diagnosis.deciding.key, diagnosis.next_steps[0].key) == ("omitted_endpoints", "drift.service")
+    assert (diagnosis.notes[0].key, diagnosis.next_steps[0].key) == ("omitted_endpoints", "drift.service")
 
 
 def test_mapping_to_a_port_that_does_not_exist() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any
@@ -10,6 +11,8 @@ import pytest
 
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.commands.snapshot.save import without_secrets
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.finding import Finding
@@ -223,3 +226,20 @@ def test_a_vip_has_the_address_of_a_running_pod(model: ChangedCluster) -> None:
     model.add_object("Vip", {"metadata": {"name": "twin", **ESTABLISHED}, **vip})
     patched("IP", "server.default")(model)
     assert "address.duplicate" in findings(model, "default/server")
+
+
+def test_a_second_name_server_makes_the_loss_partial(model: ChangedCluster) -> None:
+    spec = {"dnsPolicy": "None", "dnsConfig": {"nameservers": ["10.16.0.222", "10.96.0.10"]}}
+    model.patch_object("Pod", "default/server", spec=spec)
+    assert findings(model, "default/server")["connection.dns"].severity == "warning"
+
+
+def test_a_snapshot_has_no_credentials_of_a_vm() -> None:
+    data = "tunnels: {wg0: {key: hunter2}}"
+    volumes = [
+        {"networkData": data},
+        {"networkDataBase64": b64encode(data.encode()).decode()},
+        {"networkData": "version: 2"},
+    ]
+    spec = without_secrets(KubeObject(spec={"dataVolumeTemplates": ["hunter2"], "volumes": volumes})).spec
+    assert spec == {"volumes": [{"networkData": "omitted"}, {"networkDataBase64": "omitted"}, volumes[2]]}

@@ -92,7 +92,15 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
     nics = _nics_in_ovn(cluster, pod, nic, other_nics)
     if why := _why_not_in_ovn(nics[0]):
         title = tr("{name} has no port in OVN", name=nic.key)
-        return Report(nic.key, [Finding(Severity.INFO, "pod.outside", title, why, facts={"name": nic.key})])
+        advice = (
+            tr("Check the node: ko-tui why node/{node}", node=nic.node)
+            if nic.host_network and nic.node
+            else ""
+        )
+        return Report(
+            tr("{text}.", text=title),
+            [Finding(Severity.INFO, "pod.outside", title, why, "", advice, facts={"name": nic.key})],
+        )
     done: dict[Finding, Finding] = {}  # by the step without its facts: some are the same for every NIC
     messages = {component: ComponentMessages(cluster, component, pod) for component in (CONTROLLER, CNI)}
     try:
@@ -417,9 +425,14 @@ def _plugin_step(model: Model, pod: Pod, messages: ComponentMessages) -> Finding
     if not error:
         return None
     title = tr("The CNI plugin fails on {node}", node=pod.node)
-    advice = tr(NeverPlugged.advice, node=pod.node)
+    is_of_other_plugin = error.startswith("plugin type=") and "kube-ovn" not in error
+    advice = (
+        tr("Check the plugin that this error names.")
+        if is_of_other_plugin
+        else tr(NeverPlugged.advice, node=pod.node)
+    )
     step = Finding(Severity.CRITICAL, SetupFailed.key, title, error, next_step=advice, facts={"error": error})
-    return _with_advice_of_error(step, error)
+    return step if is_of_other_plugin else _with_advice_of_error(step, error)
 
 
 def _last_message(

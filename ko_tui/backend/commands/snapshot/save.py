@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import io
 import time
+from base64 import b64decode
 from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager, suppress
@@ -105,6 +106,7 @@ from ko_tui.ovn.ovsdb.writer import standalone_file
 from ko_tui.util.clock import now
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.escaping import utc_time
+from ko_tui.util.regex import regex
 
 PARALLEL = 6  # requests to the cluster
 MAX_NODES = 20  # whose Open vSwitch is saved; each takes about ten execs, one of which prints all its flows
@@ -120,8 +122,19 @@ _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (
     ("appctl", ("dpif/show",)),
 )
 _SECRET_KEYS = frozenset(
-    {"env", "envFrom", "args", "command", "userData", "userDataBase64", "password", "extraArgs"}
+    {
+        "env",
+        "envFrom",
+        "args",
+        "command",
+        "userData",
+        "userDataBase64",
+        "password",
+        "extraArgs",
+        "dataVolumeTemplates",
+    }
 )
+_NETWORK_SECRET = regex(r"(?i)key|password|passphrase|secret|auth|psk|token")  # in the network data of a VM
 _CONTAINER_STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
 
 _OnPage = Callable[[Sequence[KubeObject]], None]
@@ -525,9 +538,21 @@ def without_secrets(item: KubeObject) -> KubeObject:
     return replace(item, metadata=metadata, spec=spec, data=None, message="", source=source)
 
 
+def _without_secret_value(key: str, value: Any) -> Any:
+    """Replace network data that may have credentials. It then counts as not understood."""
+    if key not in ("networkData", "networkDataBase64") or not isinstance(value, str):
+        return _without_secret_keys(value)
+    with suppress(ValueError):
+        if not _NETWORK_SECRET.search(value if key == "networkData" else b64decode(value).decode()):
+            return value
+    return "omitted"
+
+
 def _without_secret_keys(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: _without_secret_keys(child) for key, child in value.items() if key not in _SECRET_KEYS}
+        return {
+            key: _without_secret_value(key, child) for key, child in value.items() if key not in _SECRET_KEYS
+        }
     if isinstance(value, list):
         return [_without_secret_keys(child) for child in value]
     return value

@@ -251,7 +251,7 @@ def _dns_state(failure: FailedPodConnection, next_hop: str) -> tuple[Severity, s
 
 def _other_state(failure: FailedPodConnection) -> tuple[Severity, str]:
     if failure.target == "gateway":
-        return Severity.CRITICAL, N_("cannot reach its gateway {destination}: {why}")
+        return Severity.CRITICAL, N_("cannot ping its gateway {destination}: {why}")
     if failure.is_partial:
         return Severity.WARNING, N_("reaches only some API servers: {why}")
     return Severity.WARNING, N_("cannot reach the API server: {why}")

@@ -84,7 +84,7 @@ def follow_nodes(
     kept = {node: item for node, item in state.connections.items() if node in nodes and node not in due}
     if due and connections.checks:
         with collecting_crashes() as crashes:
-            followed = run_check(_follow_samples, cluster, connections, due, cancel)
+            followed = run_check(_follow_samples, cluster, connections, due, state.connections, cancel)
         kept |= {} if isinstance(followed, Crash) else followed
         state.crashes = crashes
         state.times = {**state.times, **dict.fromkeys(due, now())}
@@ -107,16 +107,29 @@ def with_node_connections(cluster: Cluster, connections: PodConnections) -> PodC
 
 
 def _follow_samples(
-    cluster: Cluster, connections: PodConnections, nodes: Sequence[str], cancel: Cancel | None
+    cluster: Cluster,
+    connections: PodConnections,
+    nodes: Sequence[str],
+    earlier: Mapping[str, NodeConnection],
+    cancel: Cancel | None,
 ) -> dict[str, NodeConnection]:
-    """Follow a connection of each node. A loss counts if it outlasts the delay of ovn-controller."""
+    """Follow a connection of each node. A loss counts if it outlasts the delay of ovn-controller.
+
+    An ``earlier`` loss stands until the connection is seen to work with all servers.
+    """
     samples = read_or((), _choose_samples, cluster, connections, nodes)
-    followed = _follow(cluster, list(_to_one_server(cluster, samples)), cancel)
-    lost = [sample for sample in samples if followed[sample.pod.node].failure]
+    known = {item.pod: item for item in earlier.values() if item.failure}
+    others = [sample for sample in samples if sample.pod.key not in known]
+    followed = _follow(cluster, list(_to_one_server(cluster, others)), cancel)
+    lost = [sample for sample in others if followed[sample.pod.node].failure]
     if lost and not (cancel or Cancel()).wait(cluster.options.timing.settle):
         with fresh_facts(), question():
             read_or(None, update_southbound, cluster, cancel)
             followed |= _follow(cluster, lost, cancel)
+    for node, item in _follow(
+        cluster, [sample for sample in samples if sample not in others], cancel
+    ).items():
+        followed[node] = known[item.pod] if item.outcome is Outcome.NOT_CHECKED else item
     return followed
 
 

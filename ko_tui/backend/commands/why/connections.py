@@ -29,7 +29,7 @@ from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.errors import KoError
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.packet import split_port
 
 NO_WAY_OUT = "connection.outside"
@@ -104,13 +104,21 @@ def _followed(
         from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
 
         result = with_probe(cluster, result, cancel or Cancel(), quiet)
-    limit = ""
+    limit = _describe_limit(needed, result, probe=probe)
+    return _Followed(
+        needed, summarize_connection(needed.request, result), split_port(result.plan.dialled)[0], limit
+    )
+
+
+def _describe_limit(needed: NeededConnection, result: TraceResult, *, probe: bool) -> str:
+    if probe and needed.nic.vm:
+        return tr("not probed: a probe cannot start in a guest")
     if probe:
-        limit = tr("probed") if needed.may_probe else tr("not probed: the pinger has no external address")
-    elif any((step.part, step.kind) == ("wire", "untested") for step in result.flows.steps):
-        limit = tr("not tested between the nodes")
-    address = split_port(result.plan.dialled)[0]
-    return _Followed(needed, summarize_connection(needed.request, result), address, limit)
+        return tr("probed") if needed.may_probe else tr("not probed: the pinger has no external address")
+    if result.model.cluster.live and not result.flows.steps:
+        return tr("only the logical flows were read")
+    is_untested = any((step.part, step.kind) == ("wire", "untested") for step in result.flows.steps)
+    return tr("not tested between the nodes") if is_untested else ""
 
 
 def _target_steps(check: TargetCheck, followed: Sequence[_Followed]) -> Iterator[Finding]:
@@ -123,7 +131,9 @@ def _target_steps(check: TargetCheck, followed: Sequence[_Followed]) -> Iterator
             failures.append(failure)
         else:
             others.append(each)
-    yield from filter(None, map(_loss_step, (*failures, *known.values())))
+    if check.target == "dns" and others:  # its resolver has further servers
+        failures = [replace(failure, is_partial=True) for failure in failures]
+    yield from map(_loss_step, (*failures, *known.values()))
     yield from _other_steps(check.target, others)
     if check.traced and not (followed or check.failures):
         yield _logical_step(check)
@@ -149,17 +159,20 @@ def _failure(
     return replace(failure, is_intended=False) if known and known.problem else failure
 
 
-def _loss_step(failure: FailedPodConnection) -> Finding | None:
+def _loss_step(failure: FailedPodConnection) -> Finding:
     """Return the finding for a loss. A pod without DNS does not pass, even if a policy is the cause."""
     if failure.is_intended and failure.target == "gateway":
         title = tr("a policy blocks pings to its gateway {address}", address=failure.destination)
         return Finding(Severity.INFO, POD_KEYS["gateway"], title, failure.why, facts=failure.packet)
     state = pod_state(failure)
     if state is None:
-        return None
+        return _reached(failure.target, Outcome.BLOCKED, Outcome.BLOCKED.headline(failure.why))
     severity = Severity.WARNING if failure.is_intended else state.severity
     return replace(
-        state, severity=severity, facts={**state.facts, "reason": failure.reason}, cause=failure.cause
+        state,
+        severity=severity,
+        facts={**state.facts, "reason": failure.reason, "why": english(failure.why)},
+        cause=failure.cause,
     )
 
 
@@ -179,7 +192,12 @@ def _outside_steps(followed: Sequence[_Followed]) -> Iterator[Finding]:
             tr("cannot reach external addresses such as {address}", address=each.address),
             summary.why,
             next_step=summary.advice,
-            facts={"pod": each.needed.nic.key, "destination": each.address, "reason": summary.reason},
+            facts={
+                "pod": each.needed.nic.key,
+                "destination": each.address,
+                "reason": summary.reason,
+                "why": english(summary.why),
+            },
             cause=summary.cause,
         )
 
@@ -197,7 +215,9 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
         ):
             yield _unverified(target, tr("The gateway is on the physical network."))
         elif summary.outcome is Outcome.NOT_CHECKED:
-            is_inside = target != "outside" and not each.needed.is_physical
+            is_inside = summary.reason.startswith("kernel.") or not (
+                target == "outside" or each.needed.is_physical
+            )
             yield _unverified(target, summary.why, is_unread=is_inside or summary.reason in _UNREAD)
         else:
             alike.setdefault((summary.outcome, each.limit), []).append(each.address)
@@ -230,16 +250,25 @@ def _unverified(target: Target | Purpose, why: str, *, is_unread: bool = False) 
 
 
 def _without_consequences(steps: Sequence[Finding]) -> list[Finding]:
-    """Return the steps with only the first loss of a NIC for each cause. The API server needs a gateway."""
+    """Return the steps with each loss once, and without the logical path to the API server if all else fails."""
+    works = any(step.severity is Severity.OK and step.facts["target"] != "api" for step in steps)
     lacks_gateway = any(
         step.key == POD_KEYS["gateway"] and step.severity is Severity.CRITICAL for step in steps
     )
-    distinct: dict[object, Finding] = {}
+    seen: set[object] = set()
+    kept = []
     for step in steps:
         if "reason" in step.facts:
-            distinct.setdefault(
-                (step.facts["pod"], step.facts["reason"], step.cause and step.cause.path), step
-            )
-        elif not (lacks_gateway and step.facts.get("target") == "api"):
-            distinct[step] = step
-    return list(distinct.values())
+            causes = {step.facts["why"], (step.key, step.facts["pod"], step.facts["reason"])}
+            if seen.isdisjoint(causes):
+                kept.append(step)
+            seen |= causes
+        elif works or not lacks_gateway or step.facts.get("target") != "api":
+            kept.append(step)
+    if works:  # only pings, one family or one NIC may be affected
+        kept = [_at_most_warning(step) if step.key == POD_KEYS["gateway"] else step for step in kept]
+    return list(dict.fromkeys(kept))
+
+
+def _at_most_warning(step: Finding) -> Finding:
+    return replace(step, severity=Severity.WARNING) if step.severity is Severity.CRITICAL else step

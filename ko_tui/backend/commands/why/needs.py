@@ -9,9 +9,10 @@ from typing import Literal, NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
+from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port, has_port
 from ko_tui.backend.access.cluster.pods import PINGER
-from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
+from ko_tui.backend.access.kinds.attachments import parse_attachments
+from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NETWORK_ANNOTATIONS, Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.workloads import DaemonSet
 from ko_tui.backend.commands.status.connections import TargetCheck
@@ -28,6 +29,7 @@ from ko_tui.ovn.packet import Protocol, is_address
 
 Purpose = Literal["gateway", "dns", "outside"]
 _PUBLIC_ADDRESSES = ("1.1.1.1", "2606:4700:4700::1111")  # only traced; the defaults of Kube-OVN's pinger
+_ROUTES = ".kubernetes.io/routes"
 _EXTERNAL_FLAG = "--external-address="
 
 
@@ -57,15 +59,16 @@ class PodNeeds:
                     yield self._connection("gateway", nic, address, Protocol.ICMP)
 
     def dns(self, traced: TargetCheck, *, for_probe: bool) -> Iterator[NeededConnection]:
-        """Yield a query to the first name server, if that is known and reached through OVN.
+        """Yield a query to each name server that is known and reached through OVN.
 
         Of a Service with many endpoints, only one is followed.
         """
         if self._pod.kind == "attachment" and not self._pod.has_default_route:
             return
-        server = self._name_server(traced)
-        nic = self._pod.nic_to(server.ips if server else ())
-        if server and any(_can_send(nic, address) for address in server.ips):
+        for server in self._name_servers(traced):
+            nic = self._pod.nic_to(server.ips)
+            if not any(_can_send(nic, address) for address in server.ips):
+                continue
             query = self._connection("dns", nic, server.key, Protocol.UDP, 53)
             servers = dns_servers(self._cluster, server, nic)
             backend = servers[0] if len(servers) > MAX_SERVERS and not for_probe else ""
@@ -76,6 +79,8 @@ class PodNeeds:
         pinged = read_or((), _pinged_addresses, self._cluster) if for_probe else ()
         nic = self._pod.nic_to(())
         if nic.kind == "attachment" and not nic.has_default_route:
+            return
+        if nic.kind == "pod" and _leaves_by_other_network(current_model(self._cluster), nic):
             return
         for public in _PUBLIC_ADDRESSES:
             if not (_can_send(nic, public) and self._guest_can_send(nic, public, needs_route=True)):
@@ -90,19 +95,17 @@ class PodNeeds:
         own = guest.nic_on(nic.lsp) if guest else None
         return not (own and own.lacks_ipv6(needs_route=needs_route))
 
-    def _name_server(self, traced: TargetCheck) -> Endpoint | None:
+    def _name_servers(self, traced: TargetCheck) -> Iterator[Endpoint]:
         pod = self._pod
         services = [end for end in self._endpoints if end.kind == "service"]
-        servers = given_name_servers(current_model(self._cluster), pod)
-        address = next(iter(servers), pod.resolver)
-        if is_address(address):
-            return next(
-                (end for end in services if address in end.ips), Endpoint("address", address, ips=(address,))
-            )
-        if address == CLUSTER_DNS:
-            return cluster_dns(services)
-        packet = traced.packets.get(pod.key)  # an older snapshot lacks the dnsPolicy
-        return next((end for end in services if packet and end.key == packet.destination), None)
+        for address in given_name_servers(current_model(self._cluster), pod) or [pod.resolver]:
+            if is_address(address):
+                owners = (end for end in services if address in end.ips)
+                yield next(owners, Endpoint("address", address, ips=(address,)))
+            elif address == CLUSTER_DNS:
+                yield from filter(None, [cluster_dns(services)])
+            elif packet := traced.packets.get(pod.key):  # an older snapshot lacks the dnsPolicy
+                yield from (end for end in services if end.key == packet.destination)
 
     def _connection(
         self, purpose: Purpose, nic: Endpoint, destination: str, protocol: Protocol, port: int = 0
@@ -110,14 +113,29 @@ class PodNeeds:
         subnet = read_or(None, current_model(self._cluster).object, Subnet, nic.switch)
         is_physical = bool(subnet.spec.vlan and not subnet.spec.logical_gateway if subnet else nic.vlan)
         request = TraceRequest(nic.key, destination, protocol, port, engine="local")
-        return NeededConnection(purpose, nic, request, is_physical)
+        return NeededConnection(purpose, nic, request, is_physical, may_probe=not nic.vm)
 
 
 @fact("resolv.conf")
 def given_name_servers(model: Model, pod: Endpoint) -> Sequence[str]:
-    """Return the name servers that the kubelet chooses for a pod; none if its spec has one, or they cannot be read."""
-    is_by_kubelet = model.cluster.live and not pod.vm and not is_address(pod.resolver)
-    return read_or((), name_servers, model.cluster, pod) if is_by_kubelet else ()
+    """Return the name servers in the resolv.conf of a pod; none if they cannot be read."""
+    is_readable = not pod.vm and (model.cluster.live or is_address(pod.resolver))
+    return read_or((), name_servers, model.cluster, pod) if is_readable else ()
+
+
+def _leaves_by_other_network(model: Model, nic: Endpoint) -> bool:
+    """Return whether a pod requests its default route on a NIC outside of OVN, as a gateway does."""
+    pod = read_or(None, model.object, Pod, nic.pod_key)
+    if pod is None:
+        return False
+    routes = (
+        value
+        for key, value in pod.annotations.items()
+        if key.endswith(_ROUTES) and not has_port(key.removesuffix(_ROUTES))
+    )
+    return any('/0"' in value for value in routes) or bool(
+        parse_attachments(pod, NETWORK_ANNOTATIONS[1], having="default-route")
+    )
 
 
 def _can_send(nic: Endpoint, address: str) -> bool:

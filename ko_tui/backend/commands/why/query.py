@@ -69,6 +69,7 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
@@ -114,7 +115,8 @@ class Why(Query[WhyResult], frozen=True):
     pod: Annotated[
         str,
         argument(
-            "NAMESPACE/POD[@NETWORK], a workload, a Service, a node, subnet NAME or an address", metavar="POD"
+            "NAMESPACE/POD[@NETWORK], vm/NAME, a workload, a Service, a node, subnet NAME or an address",
+            metavar="POD",
         ),
     ]
     words: Annotated[tuple[str, ...], connection_argument("[DESTINATION [PROTOCOL [PORT]]]")] = ()
@@ -261,7 +263,7 @@ def _worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) 
     if worst in states and states[worst].severity in PASSED:
         frontend.note(
             tr(
-                "no problem found in the {count} pods of {name}; showing {pod}.",
+                "OVN shows no problem for the {count} pods of {name}; only the connections of {pod} are followed.",
                 name=name,
                 count=len(keys),
                 pod=worst,
@@ -433,7 +435,9 @@ def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
 
 def _problem_title(nic: Endpoint, problems: Sequence[Finding], checks: Sequence[Finding]) -> str:
     cause = problems[0]
-    has_some_network = nic.attached or any(check.key == "pod.traced" for check in checks)
+    has_some_network = nic.attached or any(
+        check.facts.get("outcome") in (Outcome.DELIVERED, Outcome.ALLOWED) for check in checks
+    )
     if not has_some_network and any(problem.key == POD_KEYS["gateway"] for problem in problems):
         return failure_headline(nic, cause)
     for target, phrase in TARGET_PHRASES.items():

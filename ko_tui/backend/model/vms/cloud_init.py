@@ -30,6 +30,8 @@ class Device(NamedTuple):
         """Return the settings of a guest that has this configuration and gets an offer."""
         family = offer.family
         addresses = in_family(self.addresses, family)
+        if family == 4 and not (addresses or family in self.dhcp_families):  # it does not request the offer
+            return Settings(family, Origin.GUEST)
         if addresses and not (family in self.dhcp_families and offer.addresses):
             offer = Settings(family, Origin.CLOUD_INIT, addresses)
         router = next(iter(in_family(self.routers, family)), offer.router)
@@ -61,7 +63,7 @@ def _parse(text: str, encoded: str) -> Sequence[Device] | None:
             return _version_1(network["config"])
         if network.keys() - {"version", "renderer", "ethernets"}:
             return None  # bonds, bridges or VLANs
-        return [_version_2(name, fields) for name, fields in network["ethernets"].items()]
+        return [_version_2(name, fields) for name, fields in network["ethernets"].items() if name != "lo"]
     except (UsageError, ValueError, TypeError, KeyError, AttributeError):
         return None
 

@@ -152,7 +152,18 @@ def _provider_of(attachment: Attachment, plugin: PluginConfig) -> str:
 def _similar_providers(model: Model, provider: str) -> str:
     """Return the Subnets whose provider has the name of the same network, as text."""
     network = provider.partition(".")[0]
-    similar = (subnet for subnet in model.objects(Subnet) if network in subnet.provider.split("."))
+    similar = (
+        subnet
+        for subnet in model.objects(Subnet)
+        if network in subnet.provider.split(".")
+        and not _is_of_other_network(model, subnet.provider, provider)
+    )
     return join_first(
         [tr("Subnet {name} has {provider}", name=item.name, provider=item.provider) for item in similar]
     )
+
+
+def _is_of_other_network(model: Model, provider: str, own: str) -> bool:
+    name, _, namespace = provider.removesuffix(".ovn").rpartition(".")
+    is_own = f"{own}.".startswith(f"{name}.{namespace}.")
+    return not is_own and find_named(model, NetworkAttachmentDefinition, f"{namespace}/{name}") is not None
