@@ -25,6 +25,8 @@ from ko_tui.backend.commands.status.suspects import faulty_nodes
 from ko_tui.backend.commands.status.tracing import MAX_SERVERS, dns_servers
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.crashes import Crash, collecting_crashes, run_check
+from ko_tui.backend.model.current import using_model
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.session_state import state_since_refresh
@@ -122,15 +124,16 @@ def _follow_samples(
     others = [sample for sample in samples if sample.pod.key not in known]
     followed = _follow(cluster, list(_to_one_server(cluster, others)), cancel)
     lost = [sample for sample in others if followed[sample.pod.node].failure]
-    if lost and not (cancel or Cancel()).wait(cluster.options.timing.settle):
-        with fresh_facts(), question():
+    if lost:
+        (cancel or Cancel()).wait(cluster.options.timing.settle)
+    if repeated := [sample for sample in samples if sample in lost or sample not in others]:
+        with fresh_facts(), question(), using_model(Model(cluster, is_narrow=True, is_fresh=True)):
             read_or(None, update_southbound, cluster, cancel)
-            followed |= _follow(cluster, lost, cancel)
-    for node, item in _follow(
-        cluster, [sample for sample in samples if sample not in others], cancel
-    ).items():
-        followed[node] = known[item.pod] if item.outcome is Outcome.NOT_CHECKED else item
-    return followed
+            followed |= _follow(cluster, repeated, cancel)
+    return {
+        node: known.get(item.pod, item) if item.outcome is Outcome.NOT_CHECKED else item
+        for node, item in followed.items()
+    }
 
 
 def _to_one_server(cluster: Cluster, samples: Sequence[_Sample]) -> Iterator[_Sample]:

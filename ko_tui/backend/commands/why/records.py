@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.access.cluster.endpoints import Endpoint
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_port
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
@@ -38,7 +40,7 @@ class _Record(NamedTuple):
 
 def differing_records(model: Model, nics: Sequence[Endpoint]) -> Iterator[Finding]:
     """Yield a table for each NIC whose records disagree, with only the columns that do. Unread ones are left out."""
-    for nic in nics:
+    for nic in map(_with_kept_port, nics):
         table = {record.source: record.values() for record in _records(model, nic)} if nic.lsp else {}
         columns = [
             index
@@ -53,6 +55,13 @@ def differing_records(model: Model, nics: Sequence[Endpoint]) -> Iterator[Findin
             }
             title = tr("The records of port {port} disagree", port=nic.lsp)
             yield Finding(Severity.WARNING, "pod.records", title, object=nic.key, facts=facts)
+
+
+def _with_kept_port(nic: Endpoint) -> Endpoint:
+    """Return the NIC of a VM's new pod with the port that the VM has kept."""
+    return (
+        replace(nic, lsp=logical_port(nic.vm, nic.namespace, nic.provider)) if nic.vm and not nic.ips else nic
+    )
 
 
 def _records(model: Model, nic: Endpoint) -> Iterator[_Record]:
