@@ -8,6 +8,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.pod_network import passed_step
@@ -103,7 +104,8 @@ def _followed(
     if probe and needed.may_probe:
         from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
 
-        result = with_probe(cluster, result, cancel or Cancel(), quiet)
+        with fresh_facts():
+            result = with_probe(cluster, result, cancel or Cancel(), quiet)
     limit = _describe_limit(needed, result, probe=probe)
     return _Followed(
         needed, summarize_connection(needed.request, result), split_port(result.plan.dialled)[0], limit

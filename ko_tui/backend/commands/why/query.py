@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.inventory import Inventory
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
+from ko_tui.backend.access.cluster.question import fresh_facts, question
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service
@@ -127,10 +128,6 @@ class Why(Query[WhyResult], frozen=True):
 
     cluster_options: ClassVar = ("--namespace",)
 
-    @property
-    def observes_changes(self) -> bool:
-        return self.probe
-
     def needs(self) -> Iterator[Need]:
         if self.probe:
             yield Probe(tr("why --probe sends packets"))
@@ -147,7 +144,8 @@ class Why(Query[WhyResult], frozen=True):
         if len(words) == 2 and kind_of(words[0]) and is_name(words[1]):
             return _other_kind(cluster, words[0], words[1], cancel, frontend)
         if words[1:] and is_name(words[1]):
-            return TraceQuery(words, json=self.json, probe=self.probe).execute(cluster, cancel, frontend)
+            with fresh_facts() if self.probe else question():
+                return TraceQuery(words, json=self.json, probe=self.probe).execute(cluster, cancel, frontend)
         name, port = split_destination(words[0])
         if words[1:] or port:
             _owning_pod(cluster, name, "", cancel)  # refuses an address that several pods have

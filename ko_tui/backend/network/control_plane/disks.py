@@ -23,7 +23,7 @@ _SPACE = regex(r"(?m)^ *(\d{1,15}) +(\d{1,3})%$")
 
 class DiskNearlyFull(Problem, frozen=True):
     key = "storage.space"
-    title = N_("The disk of the OVN databases on {node} is {percent}% full")
+    title = N_("The disk of the OVN databases on {node} is {percent} percent full")
     many = N_("The disks of the OVN databases on {count} nodes are nearly full")
     evidence = N_("{free} MiB free in /etc/ovn of {pod}")
     effect = N_("A database server that cannot write its file stops working.")
