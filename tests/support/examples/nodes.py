@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -159,6 +160,17 @@ def repeat_error(
     cluster.set_log(pod, "".join(f"{time} E0112 07:00:30.000000 7 a.go:1] {text}\n" for time in times))
 
 
+def deny_request(cluster: ChangedCluster, pod: str = "", minutes: Sequence[int] = (3, 2, 0)) -> None:
+    """Let a pod, by default that of kube-ovn-cni, log that it lacks a permission."""
+    error = (
+        'endpointslices.discovery.k8s.io is forbidden: User "system:serviceaccount:kube-system:ovn-ovs" '
+        'cannot list resource "endpointslices" in API group "discovery.k8s.io" at the cluster scope'
+    )
+    repeat_error(
+        cluster, pod or cluster.session.cni(NODE).name, f'"Failed to watch" err={json.dumps(error)}', minutes
+    )
+
+
 def use_real_rules(cluster: ChangedCluster, flushed: str = "", forwarding: str = "on") -> None:
     """Give the node the iptables rules of a real one, without those of the chain ``flushed``."""
     lines = (Path(__file__).parents[2] / "fixtures/real/node/iptables-save.txt").read_text().splitlines()
@@ -182,6 +194,7 @@ EXAMPLES = [
     Example(foreign_flows.DropWithoutRow, NODE, _add_drop_flow("0x1234")),
     Example(logs.KeepsLogging, NODE, partial(log_errors, minutes=(3, 2, 1))),
     Example(logs.RepeatsError, NODE, lambda cluster: repeat_error(cluster, cluster.session.cni(NODE).name)),
+    Example(logs.RequestDenied, NODE, deny_request),
     Example(logs.LoggedEarlier, NODE, partial(log_errors, minutes=(50, 40, 30))),
     Example(conditions.NotReady, NODE, _condition("Ready", "Unknown"), *_TO_POD),
     Example(conditions.UnderPressure, NODE, _condition("MemoryPressure", "True")),

@@ -243,8 +243,9 @@ def test_follow_takes_no_doubt_for_the_cause(
     assert (predicted and predicted.key) == (problem.key if is_cause else None)
 
 
-def test_burst_of_log_lines_is_only_a_note(cluster: ChangedCluster) -> None:
-    log_errors(cluster, (1, 1, 1))
+@pytest.mark.parametrize("minutes", [(1, 1, 1), (40, 40, 5, 5)])
+def test_burst_of_log_lines_is_only_a_note(cluster: ChangedCluster, minutes: Sequence[int]) -> None:
+    log_errors(cluster, minutes)
     assert [problem.key for problem in check_logs(Model(cluster.session), NodeLogs(NODE, NODE))] == [
         "log.earlier"
     ]

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.replicas.databases import SCHEMA
 from ko_tui.backend.commands.status.connections import TARGET_PHRASES, TargetCheck, describe_counts
 from ko_tui.backend.commands.status.consequences import CLUSTER_KEYS
@@ -70,9 +71,10 @@ def evaluate_health(health: Health) -> list[Finding]:
     return causes_first(without_repeated_crashes([*findings, *health.crashes]), _position)
 
 
-def _position(finding: Finding) -> int:
+def _position(finding: Finding) -> tuple[int, bool]:
+    is_central = finding.key in (PodFails.key, Unavailable.key) and finding.facts["name"] == CENTRAL
     positions = (number for number, prefix in enumerate(_FIRST) if finding.key.startswith(prefix))
-    return next(positions, len(_FIRST) + finding.key.startswith(_LAST))
+    return next(positions, len(_FIRST) + finding.key.startswith(_LAST)), not is_central
 
 
 def passed_checks(health: Health) -> Iterator[Finding]:

@@ -93,7 +93,9 @@ class FailedPod(Struct, frozen=True):
 
     @property
     def needs(self) -> tuple[str, ...]:
-        """The components whose failure would explain its own."""
+        """The components whose failure would explain its own. The controller cannot work without the databases."""
+        if self.component == CONTROLLER and self.ending and not (self.ending.has_error or self.has_cause):
+            return (CENTRAL,)
         return self.ending.needs if self.ending and self.message_key else ()
 
 

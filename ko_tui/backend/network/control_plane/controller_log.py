@@ -1,12 +1,12 @@
-"""Quote an error that the leading kube-ovn-controller repeats although it is ready. This costs one log request."""
+"""Find errors that the ready leaders of kube-ovn-controller and ovn-central repeat. Each costs one log request."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CONTROLLER, tool_container
+from ko_tui.backend.access.cluster.pods import CENTRAL, CONTROLLER, tool_container
 from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.daemon_logs import TAIL, read_log
@@ -17,10 +17,11 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.controller import STALE_LEASE_SECONDS, controller_leases
+from ko_tui.backend.network.control_plane.leaders import leader_labels
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import component_pods
-from ko_tui.backend.network.nodes.logs import RepeatsError, lasting_error
-from ko_tui.ovn.explain.logs.messages import LogMessage, group_messages
+from ko_tui.backend.network.nodes.logs import RepeatsError, denied_requests, lasting_error
+from ko_tui.ovn.explain.logs.messages import LogMessage, denial_in, group_messages
 
 TIMEOUT = 3.0  # seconds; a note is not worth a longer wait
 
@@ -28,26 +29,43 @@ TIMEOUT = 3.0  # seconds; a note is not worth a longer wait
 @Components.check
 @fact("components")
 def check_controller_errors(model: Model, subject: Components) -> Sequence[Problem]:
-    """Check the log of the pod that renews the lease. Logs are optional."""
-    cluster = model.cluster
-    if cluster.is_past or not cluster.options.log_seconds:
-        return ()
+    """Check the log of the pod that renews the lease."""
     leases = read_or((), controller_leases, model)
-    holders = [lease.holder for lease in leases if (lease.age or 0) <= STALE_LEASE_SECONDS]
-    for pod in component_pods(cluster, CONTROLLER):
-        if pod.is_ready and pod.name in holders:
-            errors = read_or((), _repeated_errors, model, pod.node, tool_container(pod.raw))
-            if error := lasting_error(cluster, errors):
-                return [RepeatsError(subject, CONTROLLER, pod.name, error.key, quoted(error.text))]
-    return ()
+    holders = {lease.holder for lease in leases if (lease.age or 0) <= STALE_LEASE_SECONDS}
+    return list(_logged_problems(model, subject, CONTROLLER, holders))
+
+
+@Components.check
+@fact("components")
+def check_central_errors(model: Model, subject: Components) -> Sequence[Problem]:
+    """Check what kube-ovn-leader-checker logs in the pods that have a leader label."""
+    leaders = {name for pods in read_or({}, leader_labels, model).values() for name, _ in pods}
+    return list(_logged_problems(model, subject, CENTRAL, leaders))
+
+
+def _logged_problems(model: Model, subject: Components, daemon: str, names: set[str]) -> Iterator[Problem]:
+    """Yield the denied requests of each named pod that is ready, or else one error. Logs are optional."""
+    cluster = model.cluster
+    if cluster.is_past or not cluster.options.log_seconds or not names:
+        return
+    # A snapshot keeps one log of a pod, and that of the controller is also searched for pods.
+    tail = LOG_LINES if daemon == CONTROLLER and not cluster.runner.reads_selectively else TAIL
+    for pod in component_pods(cluster, daemon):
+        if not (pod.is_ready and pod.name in names):
+            continue
+        errors = read_or((), _repeated_errors, model, pod.node, tool_container(pod.raw), tail)
+        if denied := denied_requests(cluster, subject, daemon, errors):
+            yield from denied
+        elif error := lasting_error(cluster, errors):
+            yield RepeatsError(subject, daemon, pod.namespace, pod.name, error.key, quoted(error.text))
 
 
 @log_fact
-def _repeated_errors(cluster: Cluster, node: str, container: PodRef) -> Sequence[LogMessage]:
-    """Only equal texts count: on a busy cluster, many objects fail once."""
-    tail = TAIL if cluster.runner.reads_selectively else LOG_LINES  # a snapshot keeps one log of a pod
+def _repeated_errors(cluster: Cluster, node: str, container: PodRef, tail: int) -> Sequence[LogMessage]:
+    """Only equal texts or denials count: on a busy cluster, many objects fail once."""
     by_text = defaultdict(list)
     for line in read_log(cluster, container, tail=tail, timeout=TIMEOUT):
-        if line.text.startswith("E") and (message := line.message()):
-            by_text[message.text].append(message)
+        denial = denial_in(line.text)
+        if (denial or line.text.startswith("E")) and (message := line.message()):
+            by_text[denial or message.text].append(message)
     return [group for messages in by_text.values() for group in group_messages(messages)]

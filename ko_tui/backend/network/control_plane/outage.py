@@ -89,3 +89,9 @@ def follows_from_daemon(problem: Problem, daemon: str) -> bool:
     if daemon == OVS and isinstance(problem, (Silent, Disconnected)):
         return True
     return daemon in (OVS, CNI) and isinstance(problem, (NoChassis, NoNetworkPlugin))
+
+
+def waits_for_databases(problem: Problem) -> bool:
+    """Return whether a pod of kube-ovn-controller fails, and its log shows no other cause than ovn-central."""
+    is_controller = isinstance(problem, ComponentProblem) and problem.name == CONTROLLER
+    return is_controller and problem.facts().get("needs") == (CENTRAL,)

@@ -13,6 +13,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace, central_pods, raft_members
+from ko_tui.backend.network.control_plane.outage import waits_for_databases
 from ko_tui.backend.network.control_plane.raft_state import (
     accepts_writes,
     clustered,
@@ -39,7 +40,7 @@ class Outage(RaftProblem, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         needs_leader = isinstance(other, Disconnected) and not isinstance(other, ControllerStopped)
-        return needs_leader and self.subject.database == "sb"
+        return (needs_leader and self.subject.database == "sb") or waits_for_databases(other)
 
 
 class NoServer(Outage, frozen=True):

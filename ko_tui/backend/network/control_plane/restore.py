@@ -18,6 +18,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace
+from ko_tui.backend.network.control_plane.outage import waits_for_databases
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.network.control_plane.workloads import component_named, is_central_stopped
 from ko_tui.i18n import N_, tr
@@ -82,6 +83,9 @@ class CentralStopped(Problem, frozen=True):
     namespace: str
     kind: str
     resource: str
+
+    def explains(self, other: Problem) -> bool:
+        return waits_for_databases(other)
 
 
 class StoppedByRestore(CentralStopped, frozen=True):

@@ -27,14 +27,15 @@ from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import PolicyRefusal
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, abbreviate, tr
 from ko_tui.ovn.explain.logs.context import without_recovered
-from ko_tui.ovn.explain.logs.messages import MAX_QUOTED, LogMessage, group_messages
+from ko_tui.ovn.explain.logs.messages import MAX_QUOTED, LogMessage, denial_in, group_messages
 from ko_tui.util.escaping import utc_time
 
 RECENT_SECONDS = 600.0  # a message that was last logged before that is only a note
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
 MIN_REPEATS = 3
+MAX_RESOURCES = 3  # that a title names
 LASTING_SECONDS = 120  # for which an error must repeat to be quoted without a known meaning
 MIN_SPAN_SECONDS = 1.5  # lines that are closer are one event, and only a note
 
@@ -87,6 +88,7 @@ class RepeatsError(Problem, frozen=True):
     evidence = "{line}"
     advice = N_("Read its log: kubectl logs -n {namespace} {pod}")
     daemon: str
+    namespace: str
     pod: str
     message: str
     line: str
@@ -96,17 +98,54 @@ class RepeatsError(Problem, frozen=True):
         return type(self), self.daemon
 
 
+class RequestDenied(Problem, frozen=True):
+    key = "log.denied"
+    title = N_("{daemon} was repeatedly denied permission to {verb} {resource}")
+    evidence = N_('{user} cannot {verb} {resource} in API group "{api_group}"; last logged at {time} UTC')
+    advice = N_(
+        "Compare the roles and role bindings of this user with the manifests of the running Kube-OVN version."
+    )
+    daemon: str
+    user: str
+    verb: str
+    resource: str
+    api_group: str
+    time: str
+
+    @property
+    def label(self) -> str:
+        return f"{self.daemon} {self.verb} {self.resource}"
+
+    @property
+    def group(self) -> Hashable:
+        return type(self), self.daemon, self.user, self.verb, self.api_group
+
+    def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
+        resources = sorted({other.resource for other in group})
+        return {"resource": abbreviate(resources, MAX_RESOURCES), "time": max(other.time for other in group)}
+
+
+def denied_requests(
+    cluster: Cluster, subject: Subject, daemon: str, groups: Iterable[LogMessage]
+) -> list[Problem]:
+    """Return a problem for each request that the API server has denied for minutes."""
+    return [
+        RequestDenied(subject, daemon, *denial, group.last[11:])
+        for group in groups
+        if (denial := denial_in(group.text)) and _is_lasting(cluster, group)
+    ]
+
+
 def lasting_error(cluster: Cluster, groups: Iterable[LogMessage]) -> LogMessage | None:
     """Return the message with the most details among those that have repeated for minutes, and still do."""
-    lasting = (
-        group
-        for group in groups
-        if group.weight != "info"
-        and group.count >= MIN_REPEATS
-        and WRITE_CONFLICT not in group.text
-        and _continues(cluster, group, LASTING_SECONDS)
-    )
+    lasting = (group for group in groups if _is_lasting(cluster, group) and WRITE_CONFLICT not in group.text)
     return max(lasting, key=lambda group: len(group.text), default=None)
+
+
+def _is_lasting(cluster: Cluster, group: LogMessage) -> bool:
+    return (
+        group.weight != "info" and group.bursts >= MIN_REPEATS and _continues(cluster, group, LASTING_SECONDS)
+    )
 
 
 @log_fact
@@ -157,21 +196,29 @@ def _repeated(model: Model, node: str) -> Sequence[Problem]:
         return []  # logs are optional, and a missing pod is a problem of its own
     problems: list[Problem] = []
     for message in messages:
-        if message.key and message.weight == "bad" and message.count >= MIN_REPEATS:
-            seen = tr(
-                "{count} times, last at {time} UTC: {text}",
-                count=message.count,
-                time=message.last[11:],
-                text=message.text[:MAX_QUOTED],
-            )
-            variant = KeepsLogging if _continues(model.cluster, message) else LoggedEarlier
-            problems.append(
-                variant(NodeLogs(node, node), message.key, seen, message.meaning, _advice(node, message))
-            )
+        if denied := denied_requests(model.cluster, NodeLogs(node, node), CNI, [message]):
+            problems += denied
+        elif message.key and message.weight == "bad" and message.count >= MIN_REPEATS:
+            problems.append(_critical_message(model.cluster, node, message))
     if not problems and (error := lasting_error(model.cluster, filter(_is_unknown_error, messages))):
-        pod = model.cluster.cni(node).name
-        problems.append(RepeatsError(NodeLogs(node, node), CNI, pod, error.key, quoted(error.text)))
+        pod = model.cluster.cni(node)
+        problems.append(
+            RepeatsError(NodeLogs(node, node), CNI, pod.namespace, pod.name, error.key, quoted(error.text))
+        )
     return problems
+
+
+def _critical_message(cluster: Cluster, node: str, message: LogMessage) -> Problem:
+    """One event in OVN or Open vSwitch can log a line for each port or flow. kube-ovn-cni's are already merged."""
+    seen = tr(
+        "{count} times, last at {time} UTC: {text}",
+        count=message.count,
+        time=message.last[11:],
+        text=message.text[:MAX_QUOTED],
+    )
+    events = message.count if ".go" in message.module else message.bursts
+    variant = KeepsLogging if events >= MIN_REPEATS and _continues(cluster, message) else LoggedEarlier
+    return variant(NodeLogs(node, node), message.key, seen, message.meaning, _advice(node, message))
 
 
 def _is_unknown_error(message: LogMessage) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 from functools import cache
+from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -48,6 +49,23 @@ _HEADINGS = {
 _NUMBER = regex(r"\d+")
 _VARIABLE_WORD = regex(r"""(?<!\S)[^\s\d/.'"-]*+[\d/.'"-]\S*""")  # it looks like a name, number or address
 _WRAPPER = regex(r'^"Unhandled Error" err="|, requeuing" logger="UnhandledError"$')  # of client-go
+# Source: k8s.io/apiserver, pkg/endpoints/handlers/responsewriters/errors.go.
+_DENIAL = regex(r'forbidden: User "([^"]+)" cannot (\w+) resource "([^"]+)" in API group "([^"]*)"')
+
+
+class Denial(NamedTuple):
+    """A request that the API server has not authorized."""
+
+    user: str
+    verb: str
+    resource: str
+    api_group: str
+
+
+def denial_in(text: str) -> Denial | None:
+    """Return the denied request that an error quotes, or None."""
+    match = _DENIAL.search(text.replace("\\", ""))
+    return Denial(*match.groups()) if match else None
 
 
 class LogMessage(Struct):
@@ -65,6 +83,7 @@ class LogMessage(Struct):
     objects: dict[str, None] = {}  # an ordered set of the first value of each line
     is_fatal: bool = False  # the program exits after it
     lasting_minutes: int = 0  # for which a message that is normally temporary was repeated about one object
+    bursts: int = 1  # the lines of one second count once
 
     @property
     def meaning(self) -> str:
@@ -379,6 +398,8 @@ def _extend_streak(streaks: dict[tuple[str, ...], _Streak], message: LogMessage)
 
 def _cause(message: LogMessage) -> str:
     """Return what distinguishes messages with the same key, without names and numbers."""
+    if message.key.endswith("forbidden") and (denial := denial_in(message.text)):
+        return " ".join(denial)
     is_unknown_problem = message.key in ("", "command_failed") and message.weight != "info"
     cause = message.text if is_unknown_problem else message.values.get("why", message.values.get("rest", ""))
     return _VARIABLE_WORD.sub("*", cause[-MAX_QUOTED:])[-80:] if cause else ""
@@ -394,6 +415,7 @@ def _merge(group: LogMessage, message: LogMessage) -> None:
         group.weight = message.weight
         group.lasting_minutes = message.lasting_minutes
     group.first = min(group.first or message.first, message.first or group.first)
+    group.bursts += message.last > group.last
     group.last = max(group.last, message.last)
     group.is_fatal |= message.is_fatal
     group.count += 1

@@ -35,6 +35,7 @@ from ko_tui.backend.network.control_plane import controller_log
 from ko_tui.backend.network.control_plane.failed_pods import MAX_PODS, _KnownFailures, all_failed_pods
 from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod
 from ko_tui.backend.network.control_plane.placement import OmitsNode
+from ko_tui.backend.network.control_plane.restore import CentralStopped
 from ko_tui.backend.network.control_plane.subject import Central, Components
 from ko_tui.backend.network.control_plane.workloads import component_pods
 from ko_tui.backend.network.nodes.conditions import NoNetworkPlugin
@@ -138,7 +139,7 @@ class Broken:
         return findings_with(model, [*check_all(model, Components).problems, *others], **parts)
 
     def _logs(self, pod: PodRef, *, previous: bool = False, timeout: float | None = None, **_: Any) -> bytes:
-        if timeout != controller_log.TIMEOUT:  # every status reads the log of the leading controller
+        if timeout != controller_log.TIMEOUT:  # every status reads the logs of the leaders
             self.requests.append(pod)
         if (pod.name, pod.container, previous) not in self.logs:
             raise ForbiddenError("pods/log is forbidden.")
@@ -480,3 +481,28 @@ def test_the_log_of_an_older_node_is_needed(broken: Broken, tag: str, is_read: b
     uncached(broken.session).logs = time_out
     with pytest.raises(UnreadError, match="timed out") if is_read else nullcontext():
         assert not list(check_release(Model(broken.session), NodeSubject.named(pod.node)))
+
+
+@pytest.mark.parametrize("is_scaled_down", [False, True])
+@pytest.mark.parametrize(
+    ("log", "follows"),
+    [
+        pytest.param("I0112 07:00:30.000000 7 a.go:1] attempting to acquire leader lease", True, id="quiet"),
+        pytest.param(RECORDS["bad-token"], False, id="own cause"),
+        pytest.param(None, False, id="unread"),
+    ],
+)
+def test_the_databases_precede_the_controller(
+    broken: Broken, log: str | None, follows: bool, is_scaled_down: bool
+) -> None:
+    broken.fail(CONTROLLER, log, state={"running": {}}, lastState={})
+    broken.set_available(CONTROLLER, 0)
+    if is_scaled_down:
+        _, second = broken.findings(
+            CentralStopped(Central(CENTRAL, ""), "kube-system", "Deployment", "deployment")
+        )
+    else:
+        broken.fail(CENTRAL, RECORDS["central-address"])
+        broken.set_available(CENTRAL, 0)
+        _, second = broken.findings()
+    assert (second.facts["name"], "caused_by" in second.facts) == (CONTROLLER, follows)

@@ -14,6 +14,7 @@ from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane.controller import controller_leases
 from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
+from ko_tui.backend.network.control_plane.leaders import leader_labels
 from ko_tui.backend.network.control_plane.subject import Central, Components
 from ko_tui.backend.network.nodes.daemons import Disconnected, check_controller
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -25,7 +26,7 @@ from ko_tui.ovn.explain.logs.ending import daemon_error, log_ending
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.control_plane import expire_certificates
-from tests.support.examples.nodes import NODE, repeat_error
+from tests.support.examples.nodes import NODE, deny_request, repeat_error
 from tests.support.folders import FIXTURES
 from tests.unit.network.control_plane.given import findings_with
 from tests.unit.network.control_plane.test_failed_pods import CNI, Broken
@@ -192,3 +193,19 @@ def test_a_pod_on_a_disconnected_node(cluster: ChangedCluster, error: str, follo
     stuck = SetupFailed(PendingPod("a/b", NODE, "Pod"), error, (), ())
     findings = findings_with(Model(cluster.session), [cause, stuck])
     assert any("caused_by" in finding.facts for finding in findings) == follows
+
+
+@pytest.mark.parametrize(
+    ("minutes", "daemons"),
+    [((3, 2, 0), ["kube-ovn-controller", "ovn-central"]), ((3, 3, 0), []), ((40, 30, 20), [])],
+)
+def test_a_denied_request_of_a_ready_leader(
+    cluster: ChangedCluster, minutes: tuple[int, ...], daemons: list[str]
+) -> None:
+    (lease,) = controller_leases(Model(cluster.session))
+    ((central, _),) = leader_labels(Model(cluster.session))["ovn-sb-leader"]
+    for pod in (lease.holder, central):
+        deny_request(cluster, pod, minutes)
+    found = [problem.facts() for problem in check_all(Model(cluster.session), Components).problems]
+    assert [facts["daemon"] for facts in found] == daemons
+    assert all((facts["verb"], facts["resource"]) == ("list", "endpointslices") for facts in found)
