@@ -23,6 +23,7 @@ from ko_tui.backend.model.facts.daemon_logs import TAIL, LogLine, read_log, read
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs.ending import Failure, LogEnding, daemon_error, is_only_stacks, log_ending
+from ko_tui.util.regex import regex
 
 RECENT_SECONDS = 600.0  # a container that ended before that has recovered
 MIN_RESTARTS = 3
@@ -39,6 +40,7 @@ _STARTED = {
     CNI: ("start daemon controller", "started workers"),
     CONTROLLER: ("leader lease", "starting workers"),
 }
+_NO_DATABASE = regex(r"[]:] not connected|while awaiting reconnection")  # libovsdb, client/client.go
 _CREATING = ("", "ContainerCreating", "PodInitializing")
 _LOG_IS_GONE = (
     "unable to retrieve container logs"  # the kubelet sends this in place of a log, with status 200
@@ -94,8 +96,9 @@ class FailedPod(Struct, frozen=True):
     @property
     def needs(self) -> tuple[str, ...]:
         """The components whose failure would explain its own. The controller cannot work without the databases."""
-        if self.component == CONTROLLER and self.ending and not (self.ending.has_error or self.has_cause):
-            return (CENTRAL,)
+        if self.component == CONTROLLER and self.ending and not self.has_cause:
+            has_own_error = self.ending.has_error and not _NO_DATABASE.search(self.ending.line)
+            return () if has_own_error else (CENTRAL,)
         return self.ending.needs if self.ending and self.message_key else ()
 
 

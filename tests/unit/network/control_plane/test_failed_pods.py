@@ -489,6 +489,10 @@ def test_the_log_of_an_older_node_is_needed(broken: Broken, tag: str, is_read: b
     [
         pytest.param("I0112 07:00:30.000000 7 a.go:1] attempting to acquire leader lease", True, id="quiet"),
         pytest.param(RECORDS["bad-token"], False, id="own cause"),
+        pytest.param(
+            "E0112 07:00:30.000000 7 a.go:1] failed to get chassis a: not connected", True, id="cut off"
+        ),
+        pytest.param("E0112 07:00:30.000000 7 a.go:1] something new", False, id="own error"),
         pytest.param(None, False, id="unread"),
     ],
 )
