@@ -157,3 +157,8 @@ def test_a_load_balancer_without_an_address() -> None:
     assert "gateway" not in of_another_pod.facts
     assert not pending(errors, enabled=False)
     assert not pending(errors, changed("lb", "status", loadBalancer={"ingress": [{"ip": "198.51.100.10"}]}))
+
+
+def test_a_load_balancer_has_the_error_of_the_controller() -> None:
+    (fault,) = pending([r'err="error syncing update service \"default/lb\": no Deployment, requeuing"'])
+    assert fault.evidence.endswith("no Deployment")

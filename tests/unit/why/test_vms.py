@@ -17,6 +17,7 @@ from ko_tui.backend.model.names.lookup import find_source, find_subject
 from ko_tui.backend.model.vms.earlier_macs import _macs_of_port
 from ko_tui.backend.network.ports import guest_problems as problems
 from tests.support.changed_rows import ChangedCluster
+from tests.support.examples.objects import set_flag
 from tests.support.examples.ports import NODE, OTHER
 from tests.support.examples.vms import (
     ATTACHED,
@@ -228,3 +229,16 @@ def test_leftovers_of_a_removed_nic(cluster: ChangedCluster) -> None:
     rule = {"metadata": {"name": "old"}, "spec": {"ipName": port}, "status": {"v4Ip": "10.9.0.2"}}
     cluster.add_object("OvnFip", rule)
     assert {"vm.unused_port", "vm.stale_nat", "vm.vip"} <= findings(cluster).keys()
+
+
+def test_possible_vip_of_a_guest_raises_no_alarm(cluster: ChangedCluster) -> None:
+    make_vm(cluster, PLAIN, BRIDGE, status=TWO_ADDRESSES, networkDataSecretRef={})
+    assert [problem.severity for problem in checked(cluster).problems] == ["info"]
+
+
+@pytest.mark.parametrize("value", ["true", "false"])
+def test_migration_flag_is_advised_only_if_off(cluster: ChangedCluster, value: str) -> None:
+    add_target(cluster, NODE)
+    set_flag(cluster, f"--enable-live-migration-optimize={value}")
+    advice = findings(cluster)["port.target_not_requested"].next_step
+    assert ("--enable-live-migration-optimize" in advice) == (value == "false")

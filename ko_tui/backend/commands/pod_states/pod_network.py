@@ -439,12 +439,14 @@ def _last_message(
     cluster: Cluster, pod: Pod, component: str, messages: ComponentMessages
 ) -> Iterator[Finding]:
     if messages.last_line:
-        yield _quote(N_("Last log line of {name} about this pod"), messages.last_line, name=component)
+        yield _quote(
+            N_("Last log line of {name} about pod {pod}"), messages.last_line, pod=pod.key, name=component
+        )
     elif messages.event:
-        yield _quote(N_("Last event from kube-ovn-controller for this pod"), messages.event)
+        yield _quote(N_("Last event from kube-ovn-controller for pod {pod}"), messages.event, pod=pod.key)
     elif not pod.ip and (event := last_kubelet_event(cluster, pod)) is not None:
         line = ": ".join(filter(None, (event.reason, event.message)))
-        yield _quote(N_("Last event from the kubelet for this pod"), line)
+        yield _quote(N_("Last event from the kubelet for pod {pod}"), line, pod=pod.key)
 
 
 def _quote(title: str, line: str, **facts: str) -> Finding:

@@ -19,6 +19,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.model.vms.guest import other_launchers, read_guest
 from ko_tui.backend.network.ports.binding import Misplaced
+from ko_tui.backend.network.ports.migration import MigrationsIgnored
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, split_list
 
@@ -75,9 +76,8 @@ def _compare_pods(model: Model, ports: Sequence[Endpoint], pod: Pod) -> Iterator
         if shared and not shared.hosts and other.node not in ("", port.node) and is_established(model, pod):
             title = tr("Port {port} has pods on two nodes, but no requested-chassis", port=port.lsp)
             effect = tr("Either node can claim it, which interrupts the traffic of the guest.")
-            advice = tr(
-                "Check the log of kube-ovn-controller, and its flag --enable-live-migration-optimize."
-            )
+            is_off = model.flags.enable_live_migration_optimize is False
+            advice = tr(MigrationsIgnored.advice) if is_off else tr("Check the log of kube-ovn-controller.")
             yield Finding(
                 Severity.WARNING, "vm.unpinned", title, f"{port.node}, {other.node}", effect, advice
             )

@@ -40,6 +40,7 @@ class ControllerFlags(Struct, frozen=True, rename="kebab"):
     enable_ovn_lb_prefer_local: bool | None = False
     enable_external_vpc: bool | None = False
     enable_dns_name_resolver: bool | None = False
+    enable_live_migration_optimize: bool | None = True
     keep_vm_ip: bool | None = True
     non_primary_cni_mode: bool | None = False
     np_enforcement: str | None = "standard"

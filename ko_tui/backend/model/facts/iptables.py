@@ -106,4 +106,9 @@ def _run_if_possible(run: Run, *argv: str) -> CommandRun | None:
 def _read_legacy(run: Run, family: int, tables: Sequence[str]) -> str:
     """Return the rules of iptables-legacy. All tables are read, because -t creates the table that it names."""
     rules = run(f"{family_name(family)}tables-legacy-save", "-c").stdout
-    return _TABLE.sub(lambda table: table[0] if table[1] in tables else "", rules) if tables else rules
+    return only_tables(rules, tables) if tables else rules
+
+
+def only_tables(rules: str, tables: Sequence[str]) -> str:
+    """Return some tables of the output of iptables-save."""
+    return _TABLE.sub(lambda table: table[0] if table[1] in tables else "", rules)

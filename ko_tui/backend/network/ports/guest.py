@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Any
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.nodes import Node
@@ -118,9 +120,14 @@ class NicCheck:
         return self._compare(variant, settings, assigned) if nic.is_layer_2 else None
 
     def _static_address(self, settings: Settings) -> GuestProblem | None:
-        """Return an extra address that probably replaces the offer. Any other may be a VIP of the guest's own."""
-        is_likely = self._guest.has_unread_config or not settings.router
-        return self.extra_address() if settings.origin is Origin.KUBEVIRT and is_likely else None
+        """Return an extra address that may replace the offer. It may as well be a VIP of the guest's own."""
+        extra = self.extra_address() if settings.origin is Origin.KUBEVIRT else None
+        if extra is None:
+            return None
+        if self._guest.has_unread_config:
+            return replace(extra, is_doubtful=not self._is_set("port_security"))
+        lacks_route = self._nic is self._guest.primary and any(self._missing_settings(settings))
+        return extra if lacks_route else None
 
     def extra_address(self) -> GuestProblem | None:
         """Return the problem of the IPv4 addresses that the guest agent reports, and that OVN does not expect."""

@@ -118,6 +118,10 @@ class ExtraAddress(OtherAddress, frozen=True):
     evidence = N_(
         "the guest agent reports it on NIC {interface}; KubeVirt lists {expected} even if the guest lacks it"
     )
+    advice = N_(
+        "Unless it is a VIP, use {expected} in the guest, or request its address with the annotation "
+        "{provider}.kubernetes.io/ip_address in the VM's template."
+    )
 
 
 class NoAddress(GuestProblem, frozen=True):

@@ -55,10 +55,7 @@ class TargetNotRequested(PortProblem, frozen=True):
     brief = N_("its port is pinned to the source of the migration")
     evidence = N_("requested-chassis of port {port} is {requested}; kube-ovn-controller has not added {node}")
     effect = N_("The target node cannot bind the port, so pod {name} does not start.")
-    advice = N_(
-        "Cancel the migration and start a new one. kube-ovn-controller adds the target only with "
-        "--enable-live-migration-optimize=true. To list the migrations: kubectl get vmim -A"
-    )
+    advice = N_("Cancel the migration and start a new one. To list the migrations: kubectl get vmim -A")
     vm: str
     requested: str
 
@@ -70,6 +67,12 @@ class TargetNotRequested(PortProblem, frozen=True):
 
     def resolves(self, other: Problem) -> bool:
         return True
+
+
+class MigrationsIgnored(TargetNotRequested, frozen=True):
+    advice = N_(
+        "Set --enable-live-migration-optimize=true in kube-ovn-controller, then start a new migration."
+    )
 
 
 class MigrationProblem(PortProblem, frozen=True):
@@ -196,7 +199,9 @@ def check_target(model: Model, nic: Nic) -> Iterator[Problem]:
     port = binding(model, nic.port) if target.vm and target.phase == "Pending" else None
     requested = port.other_requested_hosts(nic.node) if port else ""
     if requested and awaits_target(model, nic):
-        yield TargetNotRequested(nic, f"{target.namespace}/{target.vm}", requested)
+        is_off = model.flags.enable_live_migration_optimize is False
+        variant = MigrationsIgnored if is_off else TargetNotRequested
+        yield variant(nic, f"{target.namespace}/{target.vm}", requested)
 
 
 def awaits_target(model: Model, nic: Nic) -> bool:

@@ -19,6 +19,7 @@ from ko_tui.backend.model.facts.pod_messages import controller_errors
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.daemon_errors import controller_error
 from ko_tui.i18n import N_, join, tr
 
 _PROVIDER = "ovn.kubernetes.io/attachmentprovider"
@@ -38,6 +39,10 @@ class NoExternalAddress(Problem, frozen=True):
     seen: str
 
 
+class FailedSetup(NoExternalAddress, frozen=True):
+    advice = N_("Correct the cause of that error. kube-ovn-controller retries automatically.")
+
+
 class SilentAttachmentGateway(NoExternalAddress, frozen=True):
     advice = N_(
         "Check that {gateway} is on the VLAN and the host interface of attachment {provider}, or correct its Subnet."
@@ -50,11 +55,16 @@ class SilentAttachmentGateway(NoExternalAddress, frozen=True):
 @ObjectAudit.check_kinds(Service)
 def check_external_address(model: Model, subject: ObjectSubject, service: Service) -> Iterator[Problem]:
     """Check that such a Service has its address after a minute."""
-    is_served = service.type == "LoadBalancer" and _PROVIDER in service.annotations
-    if not is_served or service.load_balancer_ips or service.metadata.deletion_timestamp:
+    if service.load_balancer_ips or service.metadata.deletion_timestamp:
         return
-    if model.flags.enable_lb_svc is not False and (problem := _overdue(model, subject)):
+    if is_served_by_pod(model, service) and (problem := _overdue(model, subject)):
         yield problem
+
+
+def is_served_by_pod(model: Model, service: Service) -> bool:
+    """Return whether the external address of a Service belongs in an lb-svc pod."""
+    is_requested = service.type == "LoadBalancer" and _PROVIDER in service.annotations
+    return is_requested and model.flags.enable_lb_svc is not False
 
 
 @fact("Pod")  # since the result changes with time
@@ -62,23 +72,26 @@ def _overdue(model: Model, subject: ObjectSubject) -> Problem | None:
     service = model.object(Service, subject.name)
     if service is None:
         return None
-    pod = _pod_of(model.cluster, service)
+    pod = load_balancer_pod(model.cluster, service)
     created = max(item.metadata.creation_timestamp for item in (service, pod or service))
     is_new = seconds_since(model.cluster, created) < STARTUP_SECONDS
-    return None if is_new else _explain(model.cluster, subject, service.annotations.get(_PROVIDER, ""), pod)
+    return None if is_new else _explain(model, subject, service, pod)
 
 
-def _pod_of(cluster: Cluster, service: Service) -> Pod | None:
+def load_balancer_pod(cluster: Cluster, service: Service) -> Pod | None:
+    """Return the lb-svc pod of a Service, a running one if there is any. Raises ClusterError."""
     selector = f"namespace={service.namespace},service={service.name}"
     pods = cluster.source.list(PODS, namespace=service.namespace, label_selector=selector).items
-    return max(map(Pod, pods), key=lambda pod: pod.is_running, default=None)
+    own = (Pod(pod) for pod in pods if pod.labels.get("app", "").startswith("lb-svc-"))
+    return max(own, key=lambda pod: pod.is_running, default=None)
 
 
-def _explain(cluster: Cluster, subject: ObjectSubject, provider: str, pod: Pod | None) -> Problem:
+def _explain(model: Model, subject: ObjectSubject, service: Service, pod: Pod | None) -> Problem:
+    provider = service.annotations.get(_PROVIDER, "")
     annotations = pod.annotations if pod else {}
     address = annotations.get(f"{provider}.kubernetes.io/ip_address", "")
     gateway = annotations.get(f"{provider}.kubernetes.io/gateway", "")
-    errors = {line: set(re.split(r'[\s":]+', line)) - {""} for line in controller_errors(cluster)}
+    errors = {line: set(re.split(r'[\s":]+', line)) - {""} for line in controller_errors(model.cluster)}
     if pod and any({"arping", address, gateway} <= words for words in errors.values()):
         seen = tr(
             "gateway {gateway} of the attachment network does not reply to ARP requests from {address} in pod {pod}",
@@ -87,6 +100,8 @@ def _explain(cluster: Cluster, subject: ObjectSubject, provider: str, pod: Pod |
             pod=pod.key,
         )
         return SilentAttachmentGateway(subject, seen, gateway, provider)
+    if error := controller_error(model, service):
+        return FailedSetup(subject, join(". ", [_describe_pod(pod), error]))
     lines = [line for line, words in errors.items() if subject.name in words]
     quotes = [tr("Log of kube-ovn-controller: {line}", line=line) for line in lines[-1:]]
     return NoExternalAddress(subject, join(". ", [_describe_pod(pod), *quotes]))

@@ -1,4 +1,4 @@
-"""Where a packet from outside of the cluster enters OVN: from a physical network, a NAT gateway or a node."""
+"""Where a packet from outside of the cluster enters OVN: from a physical network, a gateway pod or a node."""
 
 from __future__ import annotations
 
@@ -29,13 +29,16 @@ from ko_tui.backend.access.source import (
     NotFoundError,
     NotInSnapshotError,
 )
+from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.lookup import NotTraceableError, owner_of_address
 from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_address, read_nat_rules
 from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
 from ko_tui.backend.network.services.endpoints import service_slices
+from ko_tui.backend.network.services.load_balancer_pods import is_served_by_pod, load_balancer_pod
 from ko_tui.backend.paths.diagnosis.gateway_rules import missing_address_advice, missing_rule_advice
+from ko_tui.backend.paths.trace.load_balancer_pod import translated_target
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import LostAtGatewayError, NoLocalEndpointError, no_common_family
 from ko_tui.i18n import plural, tr
@@ -59,7 +62,7 @@ class Entrance(Struct, frozen=True):
     why: str
     mac: str = ""
     port: int = 0
-    dialled: str = ""  # ADDRESS:PORT before a node translates it
+    dialled: str = ""  # ADDRESS:PORT before a node or an lb-svc pod translates it
 
 
 def find_entrance(
@@ -313,7 +316,40 @@ class _EntranceSearch:
         if addressed and port.node_port and port.node_port == self.request.dst_port:
             yield from self._through_node(service, port, nodes, addressed[0])
         elif self._is_requested(service, port):
-            yield from self._through_node(service, port, nodes, "")
+            if address := self._address_in_pod(service):
+                yield self._through_pod(service, port, address)
+            else:
+                yield from self._through_node(service, port, nodes, "")
+
+    def _address_in_pod(self, service: Service) -> str:
+        """Return the requested address of a Service if it belongs in an lb-svc pod; otherwise ""."""
+        if not is_served_by_pod(current_model(self.cluster), service):
+            return ""
+        addresses = in_family(service.load_balancer_ips, self.family)
+        return next((ip for ip in addresses if ip in self.targets or self.destination.kind == "service"), "")
+
+    def _through_pod(self, service: Service, port: ServicePort, address: str) -> Entrance:
+        pod = load_balancer_pod(self.cluster, service)
+        if pod is None or not pod.is_running:
+            raise NotTraceableError(
+                tr(
+                    "Service {service} has no running lb-svc pod for {address}.",
+                    service=service.key,
+                    address=address,
+                ),
+                tr("kube-ovn-controller sets up this pod. Check its log for the Service."),
+            )
+        nic = nics_of_pod(pod)[0]
+        flow = KernelPacket(self.client.ips[0], address, port.protocol.lower(), port.port)
+        target = translated_target(current_model(self.cluster), nic, flow)
+        why = tr(
+            "lb-svc pod {pod} translates {address} to {target}.",
+            pod=pod.key,
+            address=flow.target,
+            target=target,
+        )
+        internal, number = split_port(target)
+        return Entrance(nic, internal, why, port=int(number or port.port), dialled=flow.target)
 
     def _is_requested(self, service: Service, port: ServicePort) -> bool:
         """Return whether the request is for an exposed port of a Service: by its external address, or by its name."""

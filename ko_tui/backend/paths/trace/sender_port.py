@@ -32,7 +32,7 @@ class NoLocalEndpointError(NotTraceableError):
 
 
 class LostAtGatewayError(NotTraceableError):
-    """A NAT gateway has no address or no rule for a packet from outside."""
+    """A NAT gateway or an lb-svc pod has no address or no rule for a packet from outside."""
 
     title = N_("Lost at the gateway")
     reason = "gateway_no_rule"
