@@ -73,12 +73,12 @@ def test_an_address_set_with_a_digit_that_is_not_decimal(demo: EditableDemo) -> 
 
 def test_two_next_hops_in_one_string() -> None:
     with closing(open_session(SessionOptions(snapshot=str(TWO_HOPS)))) as session:
-        (finding,) = collect_health(session).findings
+        finding, two_addresses = collect_health(session).findings
         assert [(problem.key, problem.object) for problem in run(session, "map").findings] == [
             ("row.invalid", "ten-b")
         ]
         assert [route.has_valid_hop for route in unused_routes(session)] == [False]
-    assert finding.key == "row.invalid"
+    assert (finding.key, two_addresses.key) == ("row.invalid", "row.invalid_match")
     assert finding.facts["value"] == "10.60.0.51,10.60.0.52"
     assert finding.cause is not None
     assert (finding.cause.kind, finding.cause.name) == ("Logical_Router_Policy", "100")

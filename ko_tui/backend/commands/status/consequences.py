@@ -29,7 +29,16 @@ from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.invalid_matches import InvalidMatch
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
+from ko_tui.backend.network.ports.row_differences import (
+    InOtherGatewayGroup,
+    NoDhcpOptions,
+    NoGatewayGroup,
+    NoPortSecurity,
+    NotInGatewayGroup,
+)
 from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.network.services.rows import ServiceRows
+from ko_tui.backend.network.subnets.rows.differences import EgressRows, NatRows
 from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
 from ko_tui.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
@@ -47,16 +56,16 @@ _POD_ADVICE = {
     "api": N_("See where the packet is lost: ko-tui trace {pod} {destination} tcp {port}"),
 }
 _MAY_BE_FILTERED = ("acl", "acl_default", "reject", LOST_REPLY, SERVICE_SUMMARY)
-_HARMLESS_ROWS = ("drift.port_dhcp", "drift.port_unsecured")
+_HARMLESS_ROWS = (NoDhcpOptions.key, NoPortSecurity.key)
 # A ping to the gateway needs none of these:
 _ROUTED_CASES = ("balancer", "gateway")
 _ROUTED_ROWS = (
-    "drift.service",
-    "drift.nat",
-    "drift.egress_gateway",
-    "drift.gateway_member",
-    "drift.gateway_stale",
-    "drift.gateway_group",
+    ServiceRows.key,
+    NatRows.key,
+    EgressRows.key,
+    NotInGatewayGroup.key,
+    InOtherGatewayGroup.key,
+    NoGatewayGroup.key,
 )
 _PARTIAL_PHRASES = {**TARGET_PHRASES, "dns": N_("the DNS servers"), "api": N_("the API servers")}
 

@@ -19,12 +19,13 @@ from ko_tui.backend.model.facts.clock import cluster_now, seconds_since
 from ko_tui.backend.model.facts.cni_log import cni_messages
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_daemon_logs, read_log_file
 from ko_tui.backend.model.facts.logged_errors import WRITE_CONFLICT, quoted
-from ko_tui.backend.model.facts.nodes import all_node_names, controller_status
+from ko_tui.backend.model.facts.nodes import all_node_names, bridge, controller_status
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import N_, abbreviate, tr
@@ -195,7 +196,9 @@ def _repeated(model: Model, node: str) -> Sequence[Problem]:
     except (NotInSnapshotError, ComponentNotFoundError, ForbiddenError):
         return []  # logs are optional, and a missing pod is a problem of its own
     problems: list[Problem] = []
-    for message in messages:
+    for message in (
+        message for message in messages if not read_or(False, _is_repaired, model, node, message)
+    ):
         if denied := denied_requests(model.cluster, NodeLogs(node, node), CNI, [message]):
             problems += denied
         elif message.key and message.weight == "bad" and message.count >= MIN_REPEATS:
@@ -206,6 +209,14 @@ def _repeated(model: Model, node: str) -> Sequence[Problem]:
             RepeatsError(NodeLogs(node, node), CNI, pod.namespace, pod.name, error.key, quoted(error.text))
         )
     return problems
+
+
+def _is_repaired(model: Model, node: str, message: LogMessage) -> bool:
+    """Return whether the node has a tunnel that it has logged as missing. Its name has that of the chassis."""
+    if not message.text.startswith("Failed to locate tunnel"):
+        return False
+    prefix = f"ovn-{message.values.get('chassis', '')[:6]}-"
+    return any(port.works and port.name.startswith(prefix) for port in bridge(model, node).ports)
 
 
 def _critical_message(cluster: Cluster, node: str, message: LogMessage) -> Problem:

@@ -63,7 +63,10 @@ class TargetNotRequested(PortProblem, frozen=True):
         return False
 
     def explains(self, other: Problem) -> bool:
-        return other.key == "port.down"  # kube-ovn-cni waits for the binding before it sets the link up
+        """kube-ovn-cni waits for the binding before it sets the link up."""
+        from ko_tui.backend.network.ports.interface import InterfaceDown  # that module depends on this one
+
+        return isinstance(other, InterfaceDown)
 
     def resolves(self, other: Problem) -> bool:
         return True

@@ -17,6 +17,7 @@ from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
 from ko_tui.backend.network.control_plane.leaders import leader_labels
 from ko_tui.backend.network.control_plane.subject import Central, Components
 from ko_tui.backend.network.nodes.daemons import Disconnected, check_controller
+from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
@@ -28,8 +29,8 @@ from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.control_plane import expire_certificates
 from tests.support.examples.nodes import NODE, deny_request, repeat_error
 from tests.support.folders import FIXTURES
+from tests.unit.network.control_plane.broken import CNI, Broken
 from tests.unit.network.control_plane.given import findings_with
-from tests.unit.network.control_plane.test_failed_pods import CNI, Broken
 from tests.unit.network.questions import make
 
 REJECTED = "stream_ssl|WARN|SSL_connect: error:0A000086:SSL routines::certificate verify failed"
@@ -209,3 +210,17 @@ def test_a_denied_request_of_a_ready_leader(
     found = [problem.facts() for problem in check_all(Model(cluster.session), Components).problems]
     assert [facts["daemon"] for facts in found] == daemons
     assert all((facts["verb"], facts["resource"]) == ("list", "endpointslices") for facts in found)
+
+
+@pytest.mark.parametrize("has_tunnel", [True, False])
+def test_a_logged_lack_of_a_tunnel_is_checked(cluster: ChangedCluster, has_tunnel: bool) -> None:
+    session = cluster.session
+    chassis = cluster.south_row("Chassis", "hostname=kube-ovn-worker2")["name"] if has_tunnel else "gone"
+    text = (
+        f"physical|WARN|Failed to locate tunnel to reach main chassis {chassis} for port a. Cloning packets"
+    )
+    times = (utc_time(cluster_now(session) - age) for age in (30, 20, 10))
+    log = "".join(f"{time} {time[:-1]}.000Z|00001|{text}\n" for time in times)
+    cluster.set_log(session.ovs("kube-ovn-worker").name, log)
+    problems = check_logs(Model(session), NodeLogs("kube-ovn-worker", "kube-ovn-worker"))
+    assert [problem.key for problem in problems] == ([] if has_tunnel else ["log.repeated"])
