@@ -75,7 +75,8 @@ def test_two_next_hops_in_one_string() -> None:
     with closing(open_session(SessionOptions(snapshot=str(TWO_HOPS)))) as session:
         finding, two_addresses = collect_health(session).findings
         assert [(problem.key, problem.object) for problem in run(session, "map").findings] == [
-            ("row.invalid", "ten-b")
+            ("row.invalid_match", "ovn-default"),
+            ("row.invalid", "ten-b"),
         ]
         assert [route.has_valid_hop for route in unused_routes(session)] == [False]
     assert (finding.key, two_addresses.key) == ("row.invalid", "row.invalid_match")
