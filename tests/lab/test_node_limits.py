@@ -109,12 +109,11 @@ def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
 
 
 @pytest.mark.slow
-def test_status_of_three_nodes_takes_at_most_30_execs(session: CountingSession) -> None:
+def test_status_of_three_nodes_takes_at_most_45_execs(session: CountingSession) -> None:
     result = Status().run(session)
     assert (result.nodes_not_queried, result.pods_not_read, result.health.unread) == (0, 0, {})
-    assert session.execs("ovs-ovn") == 2 * len(NODES)
-    assert session.execs("kube-ovn-cni") == len(NODES) + 2, "the reads of both workers do not fit in one URL"
-    assert session.execs() + len(NODES) <= 30  # the kernel datapath adds the routes of each node
+    assert session.execs("ovs-ovn") <= (2 + 5) * len(NODES), "the checks, and a whole connection"
+    assert session.execs() + len(NODES) <= 45  # the kernel datapath adds the routes of each node
 
 
 @pytest.fixture

@@ -104,7 +104,7 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
         ip("route", "replace", "default", "via", GATEWAY)
     assert (why.status, [finding["key"] for finding in json.loads(why.out)["findings"]]) == (
         1,
-        ["pod.address_removed", "connection.gateway"],
+        ["pod.address_removed", "connection.gateway", "connection.outside"],  # the nodes have no IPv6 route
     )
     for answer in connections:
         finding = json.loads(answer.out)["findings"][0]
@@ -136,9 +136,10 @@ def test_too_many_pods_are_not_read_and_are_counted(
     monkeypatch.setattr("ko_tui.backend.model.budget.MAX_POD_EXECS", 2)
     monkeypatch.setattr("ko_tui.backend.model.budget.MAX_UNREADY", 0)
     with running_lab.faults.active("no_status", command="nsenter .* ip addr show") as fault:
-        assert "addresses inside " in line(running_lab, "status").out
         assert "Addresses inside pods: " in line(running_lab, "pods").err
-    assert not fault.hits
+        assert not fault.hits
+        assert "addresses inside " in line(running_lab, "status").out
+    assert fault.hits <= 6, "both ends of one connection for each node"
 
 
 @pytest.mark.parametrize(

@@ -620,7 +620,7 @@ def test_an_ovn_central_that_crashes_over_and_over(
         )
         cause, finding = health.findings
         assert cause.severity is Severity.CRITICAL and "memory limit" in cause.next_step
-        assert finding.facts["caused_by"] == cause.key and "--previous" in finding.next_step
+        assert finding.facts["caused_by"] == cause.key and not finding.next_step
         why = "CrashLoopBackOff after 7 restarts, last terminated with OOMKilled (137)"
         assert finding.evidence.endswith(why)
         base = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]

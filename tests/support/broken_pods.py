@@ -130,7 +130,8 @@ def full_subnet(pod: BrokenPod) -> None:
     """#4775"""
     pod.waits()
     pod.no_port()
-    pod.change("Subnet", "ovn-default", lambda item: item["status"].update(v4availableIPs=0))
+    counts = {"v4availableIPs": 0, "v4usingIPs": 12, "v6usingIPs": 12}  # as many as it has IP objects
+    pod.change("Subnet", "ovn-default", lambda item: item["status"].update(counts))
     pod.log("kube-ovn-controller", f"pod.go:425] error syncing '{pod.key}': NoAvailableAddress, requeuing")
 
 

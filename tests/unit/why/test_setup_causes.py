@@ -22,6 +22,8 @@ from ko_tui.backend.network.subnets.refusals import pools
 from ko_tui.backend.network.subnets.refusals.check import RefusedByIpam, find_refusal
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.network.subnets.refusals.subject import NO_ADDRESS, PendingPod
+from ko_tui.backend.paths.connection import round_trip
+from ko_tui.errors import ClusterError
 from tests.support.causes.pods import ovn
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.refusals import add_event, fail_sandbox
@@ -243,3 +245,18 @@ def test_a_snapshot_has_no_credentials_of_a_vm() -> None:
     ]
     spec = without_secrets(KubeObject(spec={"dataVolumeTemplates": ["hunter2"], "volumes": volumes})).spec
     assert spec == {"volumes": [{"networkData": "omitted"}, {"networkDataBase64": "omitted"}, volumes[2]]}
+
+
+def test_a_way_out_that_cannot_be_read_does_not_pass(
+    model: ChangedCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    plan_between = round_trip.plan_between
+
+    def fail_outside(cluster: Any, request: Any, *ends: Any) -> Any:
+        if request.dst_port == 443:
+            raise ClusterError("HTTP 500")
+        return plan_between(cluster, request, *ends)
+
+    assert Why("default/server").run(model.session).ok
+    monkeypatch.setattr(round_trip, "plan_between", fail_outside)
+    assert Why("default/server").run(model.session).ok is None

@@ -16,7 +16,7 @@ from ko_tui.backend.model.session_state import TracedExplanations, state_since_r
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.paths.trace.gateway_check import failed_gateway_check
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 
 MAX_TRACED = 5  # findings
 
@@ -36,7 +36,9 @@ def with_gateway_checks(cluster: Cluster, findings: Sequence[Finding]) -> list[F
         if isinstance(step, Crash):
             return [*findings, step]
         if step:
-            seen = tr("{pods}. For {pod}: {why}", pods=step.title, pod=finding.object, why=step.evidence)
+            seen = join(" ", (tr("{text}.", text=step.title), step.evidence))
+            if finding.facts["count"] > 1:
+                seen = tr("{name}: {text}", name=finding.object, text=seen)
             explained[finding] = replace(finding, evidence=seen, next_step=step.next_step, cause=step.cause)
     return [explained.get(finding, finding) for finding in findings]
 

@@ -6,6 +6,7 @@ An open screen keeps the results, and renews them in turns.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -83,11 +84,14 @@ def follow_nodes(
         row.node for row in health.chassis if row.was_queried and row.is_healthy and row.node not in faulty
     ]
     due = state.due(nodes) if in_turns and state.times else nodes
-    kept = {node: item for node, item in state.connections.items() if node in nodes and node not in due}
+    kept = {node: item for node, item in state.connections.items() if node in nodes}
     if due and connections.checks:
         with collecting_crashes() as crashes:
-            followed = run_check(_follow_samples, cluster, connections, due, state.connections, cancel)
-        kept |= {} if isinstance(followed, Crash) else followed
+            followed = run_check(
+                partial(read_or, None, _follow_samples, cluster, connections, due, kept, cancel)
+            )
+        if isinstance(followed, dict):  # otherwise the earlier results stand
+            kept = {node: item for node, item in kept.items() if node not in due} | followed
         state.crashes = crashes
         state.times = {**state.times, **dict.fromkeys(due, now())}
     state.connections = kept
@@ -117,9 +121,9 @@ def _follow_samples(
 ) -> dict[str, NodeConnection]:
     """Follow a connection of each node. A loss counts if it outlasts the delay of ovn-controller.
 
-    An ``earlier`` loss stands until the connection is seen to work with all servers.
+    An ``earlier`` loss stands until the connection is seen to work with all servers. Raises KoError.
     """
-    samples = read_or((), _choose_samples, cluster, connections, nodes)
+    samples = _choose_samples(cluster, connections, nodes)
     known = {item.pod: item for item in earlier.values() if item.failure}
     others = [sample for sample in samples if sample.pod.key not in known]
     followed = _follow(cluster, list(_to_one_server(cluster, others)), cancel)

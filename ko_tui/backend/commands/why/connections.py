@@ -9,7 +9,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import fresh_facts
-from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.pod_network import passed_step
 from ko_tui.backend.commands.status.connection_summary import ConnectionSummary, summarize_connection
@@ -92,7 +91,10 @@ def _followed(
     probe: bool,
 ) -> _Followed:
     if isinstance(result, KoError):
-        return _Followed(needed, summarize_connection(needed.request, result), needed.request.destination)
+        summary = summarize_connection(needed.request, result)
+        if not (summary.is_lost or needed.is_physical):
+            summary = replace(summary, reason=PATH_UNREAD)
+        return _Followed(needed, summary, needed.request.destination)
     if needed.request.backend and result.works:
         summary = replace(summarize_connection(needed.request, result), outcome=Outcome.ALLOWED)
         return _Followed(needed, summary, split_port(result.plan.dialled)[0], tr("one server was read"))
@@ -116,7 +118,7 @@ def _describe_limit(needed: NeededConnection, result: TraceResult, *, probe: boo
     if probe and needed.nic.vm:
         return tr("not probed: a probe cannot start in a guest")
     if probe:
-        return tr("probed") if needed.may_probe else tr("not probed: the pinger has no external address")
+        return tr("probed") if needed.may_probe else tr("not probed: no external address is known")
     if result.model.cluster.live and not result.flows.steps:
         return tr("only the logical flows were read")
     is_untested = any((step.part, step.kind) == ("wire", "untested") for step in result.flows.steps)
@@ -151,13 +153,6 @@ def _failure(
     if not summary.is_lost or (known and known.advice):
         return known
     failure = summary.as_failure(each.needed.nic.key, target)
-    if target == "dns" and summary.reason == "not_balanced" and not (known or summary.fix):
-        advice = tr("Create a VpcDns, or set a name server that its VPC reaches in the pod's dnsConfig.")
-        if each.needed.nic.vm:
-            advice = tr(
-                "Offer the guest a name server that its VPC reaches: by dns_server with OVN's DHCP, or by dnsConfig."
-            )
-        return replace(failure, advice=advice) if each.needed.nic.vpc != DEFAULT_VPC else failure
     return replace(failure, is_intended=False) if known and known.problem else failure
 
 
@@ -257,19 +252,31 @@ def _without_consequences(steps: Sequence[Finding]) -> list[Finding]:
     lacks_gateway = any(
         step.key == POD_KEYS["gateway"] and step.severity is Severity.CRITICAL for step in steps
     )
-    seen: set[object] = set()
-    kept = []
-    for step in steps:
-        if "reason" in step.facts:
-            causes = {step.facts["why"], (step.key, step.facts["pod"], step.facts["reason"])}
-            if seen.isdisjoint(causes):
-                kept.append(step)
-            seen |= causes
-        elif works or not lacks_gateway or step.facts.get("target") != "api":
-            kept.append(step)
-    if works:  # only pings, one family or one NIC may be affected
+    repeated = _repeated_losses(steps)
+    kept = [step for step in steps if not any(step is other for other in repeated)]
+    if lacks_gateway and not works:
+        kept = [step for step in kept if step.facts.get("target") != "api"]
+    elif all(step.key != POD_KEYS["dns"] for step in repeated):
+        # Only pings, one family or one NIC may be affected.
         kept = [_at_most_warning(step) if step.key == POD_KEYS["gateway"] else step for step in kept]
     return list(dict.fromkeys(kept))
+
+
+def _repeated_losses(steps: Sequence[Finding]) -> list[Finding]:
+    losses = [step for step in steps if "reason" in step.facts]
+    return [
+        step
+        for index, step in enumerate(losses)
+        if any(_repeats(step, earlier) for earlier in losses[:index])
+    ]
+
+
+def _repeats(loss: Finding, earlier: Finding) -> bool:
+    """Return whether a loss is an earlier one in another IP family, or follows from it."""
+    if loss.key == earlier.key:
+        return all(loss.facts[name] == earlier.facts[name] for name in ("pod", "reason"))
+    may_follow = earlier.key == POD_KEYS["gateway"] or loss.key == NO_WAY_OUT
+    return may_follow and loss.facts["why"] == earlier.facts["why"]
 
 
 def _at_most_warning(step: Finding) -> Finding:

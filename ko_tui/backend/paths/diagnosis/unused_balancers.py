@@ -79,7 +79,7 @@ def _in_other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     title = tr("Kube-OVN balances this Service only in VPC {vpc}.", vpc=vpc)
     advice = tr(
-        "Pods in VPC {vpc} must use a Service or SwitchLBRule of that VPC, and for DNS a VpcDns.",
+        "Pods in VPC {vpc} must use a Service or SwitchLBRule of that VPC. For DNS, create a VpcDns.",
         vpc=trace.source.vpc,
     )
     return _cause("service_in_other_vpc", title, advice)
