@@ -83,7 +83,9 @@ async def test_why_on_a_healthy_pod_leads_to_a_trace(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         driven.app.screen.table.select("vpc2/tenant-a")
         await driven.press("right", "enter")
-        await driven.sees("✔ The network of vpc2/tenant-a", "✔ Scheduled", "Press t")
+        await driven.sees("✔ Scheduled", "INFO")  # its VPC has no default route
+        await driven.press("G")
+        await driven.sees("Press t")
         await driven.press("t")
         await driven.opened("trace")
         await driven.until(lambda: driven.app.screen.field("source").value == "vpc2/tenant-a")

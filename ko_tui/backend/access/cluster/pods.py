@@ -53,6 +53,10 @@ class ComponentNotFoundError(ClusterError):
     title = N_("A Kube-OVN component is not running")
 
 
+class KubeOvnNotFoundError(ComponentNotFoundError):
+    """No pod of Kube-OVN was found. The context or namespace may be wrong, so this says nothing about a node."""
+
+
 class OvsNotReadyError(ComponentNotFoundError):
     """A node has an Open vSwitch pod, but that pod is not ready."""
 
@@ -119,7 +123,7 @@ def find_namespace(source: Source, *apps: str, given: str = "") -> tuple[str, Se
     """Return the namespace of Kube-OVN, and its pods with the label of ovn-central, the controller or one of ``apps``.
 
     With ``given``, only that namespace is searched. A user who may not list pods gets ``given``, or else Kube-OVN's
-    default namespace. Raises ComponentNotFoundError if there are no pods of Kube-OVN.
+    default namespace. Raises KubeOvnNotFoundError if there are no pods of Kube-OVN.
     """
     try:
         pods = list(list_app(source, given or None, *dict.fromkeys((CENTRAL, CONTROLLER, *apps))))
@@ -132,12 +136,12 @@ def find_namespace(source: Source, *apps: str, given: str = "") -> tuple[str, Se
         namespace = max(candidates, key=lambda pod: pod.namespace in with_central).namespace
         return namespace, [pod for pod in pods if pod.namespace == namespace]
     if given:
-        raise ComponentNotFoundError(
+        raise KubeOvnNotFoundError(
             tr("No pod of ovn-central or Open vSwitch found in namespace {namespace!r}.", namespace=given),
             tr("Omit --kube-ovn-namespace and KUBE_OVN_NS to find Kube-OVN by its labels."),
             title=tr("Kube-OVN was not found"),
         )
-    raise ComponentNotFoundError(
+    raise KubeOvnNotFoundError(
         tr("No pod labelled app=ovn-central, app=ovs or app=ovs-dpdk exists in any namespace."),
         tr("Check that this is the right cluster (--context)."),
         title=tr("Kube-OVN not found in this cluster"),

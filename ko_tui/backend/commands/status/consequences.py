@@ -241,9 +241,14 @@ def pod_state(failure: FailedPodConnection) -> Finding | None:
         POD_KEYS[failure.target],
         tr(title, **facts),
         "" if "{why}" in title else failure.why,
-        next_step=failure.advice or tr(_POD_ADVICE[failure.target], **facts),
+        next_step=failure.advice or trace_advice(failure),
         facts=plain_facts(facts),
     )
+
+
+def trace_advice(failure: FailedPodConnection) -> str:
+    """Return the advice to trace a lost connection."""
+    return tr(_POD_ADVICE[failure.target], **failure.packet)
 
 
 def _dns_state(failure: FailedPodConnection, next_hop: str) -> tuple[Severity, str]:

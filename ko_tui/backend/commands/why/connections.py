@@ -21,7 +21,7 @@ from ko_tui.backend.commands.status.connections import (
     Target,
     TargetCheck,
 )
-from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state
+from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, trace_advice
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
 from ko_tui.backend.model.finding import Finding, Severity, quiet
 from ko_tui.backend.model.outcome import Outcome
@@ -168,9 +168,20 @@ def _loss_step(failure: FailedPodConnection) -> Finding:
     return replace(
         state,
         severity=severity,
+        next_step=_advice_for_loss(failure),
         facts={**state.facts, "reason": failure.reason, "why": english(failure.why)},
         cause=failure.cause,
     )
+
+
+def _advice_for_loss(failure: FailedPodConnection) -> str:
+    """Return how to fix a loss, and a command that Enter can open: the fix's own, or the trace."""
+    fix = failure.advice
+    if "ko-tui " in english(fix):
+        return fix
+    if fix and not english(fix).endswith("."):
+        fix = tr("{text}.", text=fix)
+    return join(" ", filter(None, (fix, trace_advice(failure))))
 
 
 def _outside_steps(followed: Sequence[_Followed]) -> Iterator[Finding]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.access.cluster.pods import OvsNotReadyError
+from ko_tui.backend.access.cluster.pods import KubeOvnNotFoundError, OvsNotReadyError
 from ko_tui.backend.access.source import is_inconclusive
 from ko_tui.backend.model.facts.nodes import (
     CONNECTED,
@@ -230,6 +230,8 @@ def check_switch(model: Model, node: NodeSubject) -> Iterator[Problem]:
         else:
             bridge(model, node.name)
     except UnreadError as error:
+        if isinstance(error.cause, KubeOvnNotFoundError):
+            raise
         if error.is_not_saved:
             yield NotSaved(node)
         elif isinstance(error.cause, OvsNotReadyError):

@@ -64,9 +64,7 @@ class TargetNotRequested(PortProblem, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         """kube-ovn-cni waits for the binding before it sets the link up."""
-        from ko_tui.backend.network.ports.interface import InterfaceDown  # that module depends on this one
-
-        return isinstance(other, InterfaceDown)
+        return other.key == "port.down"
 
     def resolves(self, other: Problem) -> bool:
         return True
