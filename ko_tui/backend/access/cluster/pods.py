@@ -54,7 +54,7 @@ class ComponentNotFoundError(ClusterError):
 
 
 class KubeOvnNotFoundError(ComponentNotFoundError):
-    """No pod of Kube-OVN was found. The context or namespace may be wrong, so this says nothing about a node."""
+    """No pod of Kube-OVN was found. The context or namespace may be wrong, so this proves nothing about a node."""
 
 
 class OvsNotReadyError(ComponentNotFoundError):

@@ -177,7 +177,7 @@ def _loss_step(failure: FailedPodConnection) -> Finding:
 def _advice_for_loss(failure: FailedPodConnection) -> str:
     """Return how to fix a loss, and a command that Enter can open: the fix's own, or the trace."""
     fix = failure.advice
-    if "ko-tui " in english(fix):
+    if not failure.destination or "ko-tui " in english(fix):
         return fix
     if fix and not english(fix).endswith("."):
         fix = tr("{text}.", text=fix)

@@ -11,13 +11,13 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.binding import NodeUnbound, is_bound_to
 from ko_tui.backend.network.ports.inside import InsidePod
-from ko_tui.backend.network.ports.subject import Nic, PortProblem
+from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
 
 
 class InterfaceDown(PortProblem, frozen=True):
-    key = "port.down"
+    key = INTERFACE_DOWN
     delay = CONTROLLER_DELAY  # it is down while kube-ovn-cni sets it up
     title = N_("Interface {interface} of {name} is down on {node}")
     many = N_("The interfaces of {count} pods are down")

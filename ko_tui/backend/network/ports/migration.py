@@ -19,7 +19,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.vms.guest import other_launchers
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
-from ko_tui.backend.network.ports.subject import Nic, PortProblem
+from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
 
@@ -64,7 +64,7 @@ class TargetNotRequested(PortProblem, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         """kube-ovn-cni waits for the binding before it sets the link up."""
-        return other.key == "port.down"
+        return other.key == INTERFACE_DOWN
 
     def resolves(self, other: Problem) -> bool:
         return True

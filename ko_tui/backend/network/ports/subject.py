@@ -29,6 +29,8 @@ from ko_tui.i18n import N_
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 
+INTERFACE_DOWN = "port.down"
+
 
 class Port(Subject, frozen=True):
     """A logical port. One of a pod, VM or node is a :class:`Nic`."""
