@@ -8,6 +8,7 @@ from ko_tui.backend.commands.reach.query import ReachQuery, ReachResult
 from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import WhoisResult
+from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
 from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import is_of_problem
@@ -57,6 +58,9 @@ def _verdict(result: ReportResult) -> Line:
 
 def _next_step(result: ReportResult, page: Page) -> list[Line]:
     """Return how to check what only a connection has, for a pod without a problem."""
+    unchecked = [step for step in result.checks if step.key == PATH_NOT_CHECKED and step.next_step]
+    if result.ok is None and unchecked:
+        return spaced(text_lines(unchecked[0].next_step, tone="dim"))
     if not (result.ok and result.source):
         return []
     if page.is_screen:

@@ -10,7 +10,6 @@ from tests.support.generated_faults.grades import WRONG
 from tests.support.generated_faults.large_services import LargeServicesLab
 from tests.support.generated_faults.scenarios import SCENARIOS, generate
 from tests.support.generated_faults.states import judge, judge_why_and_status
-from tests.support.lab.running import RunningLab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 SEED = 1
@@ -18,13 +17,13 @@ STATES = list(enumerate((*SCENARIOS, *["any-layer"] * 12)))
 
 
 @pytest.fixture(scope="module")
-def lab() -> Iterator[RunningLab]:
+def lab() -> Iterator[LargeServicesLab]:
     with LargeServicesLab() as running:
         yield running
 
 
 @pytest.mark.parametrize(("number", "scenario"), STATES)
-def test_verdict_is_not_false(lab: RunningLab, number: int, scenario: str) -> None:
+def test_verdict_is_not_false(lab: LargeServicesLab, number: int, scenario: str) -> None:
     for result in judge(lab, generate(SEED, number, scenario), probe=number < len(SCENARIOS)):
         assert not result.skipped, str(result)
         assert result.grade not in WRONG, str(result)
@@ -32,6 +31,6 @@ def test_verdict_is_not_false(lab: RunningLab, number: int, scenario: str) -> No
 
 
 @pytest.mark.parametrize("number", range(4))
-def test_why_and_status_are_not_false(lab: RunningLab, number: int) -> None:
+def test_why_and_status_are_not_false(lab: LargeServicesLab, number: int) -> None:
     for result in judge_why_and_status(lab, generate(SEED, number, "dns")):
         assert not result.is_miss, str(result)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
+from unittest import mock
 
 import pytest
 
@@ -12,8 +13,11 @@ from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status import node_connections
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.errors import ClusterError
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
+from tests.support.lab.pingers import Pingers
+from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab_connections import CLIENT, DNS, NODE, changed, connects
 
@@ -29,6 +33,16 @@ def lab() -> Iterator[RunningLab]:
         yield running
 
 
+@pytest.fixture(scope="module")
+def pingers(lab: RunningLab) -> Pingers:
+    return Pingers(lab)
+
+
+@pytest.fixture(autouse=True)
+def _recent_pings(pingers: Pingers) -> None:
+    until(lambda: not pingers.run_round(), "all pings to pass")
+
+
 def alarms(lab: RunningLab, *words: str) -> list[tuple[str, str]]:
     findings = run_json(lab, *words).document["findings"]
     return [(item["key"], item["facts"].get("reason")) for item in findings if item["severity"] != "info"]
@@ -40,6 +54,34 @@ def test_a_healthy_cluster_delivers_them(lab: RunningLab) -> None:
     assert outcomes == {"gateway": "delivered", "dns": "delivered", "api": "allowed", "outside": "allowed"}
     nodes = run_json(lab, "status").document["connections"]["nodes"]
     assert [node["outcome"] for node in nodes] == ["delivered"] * 3
+
+
+def test_a_tunnel_counts_only_if_real_packets_have_passed(lab: RunningLab, pingers: Pingers) -> None:
+    pingers.clear_logs()
+    assert alarms(lab, "why", CLIENT) == [("pod.unverified", None)]
+    assert run_json(lab, "why", CLIENT).status == 3
+    assert {"pod.unverified", "connection.dns"}.isdisjoint(dict(alarms(lab, "why", CLIENT, "--probe")))
+
+
+def test_a_loss_between_the_nodes(lab: RunningLab, pingers: Pingers) -> None:
+    table = "table bridge loss { chain main { type filter hook forward priority 0; udp dport 6081 drop; }; }"
+    with changed(lab, f"wire: echo '{table}' | nft -f -", "wire: nft delete table bridge loss"):
+        assert pingers.run_round() and not connects(lab, DNS)
+        findings = {item["key"]: item for item in run_json(lab, "why", CLIENT).document["findings"]}
+    assert "pinger.isolated" in findings and "UDP 6081" in findings["pod.unverified"]["evidence"]
+
+
+def test_an_unread_name_server_is_not_checked(lab: RunningLab, pingers: Pingers) -> None:
+    pinger = next(pod for pod in pingers.pods() if pod["spec"]["nodeName"] == NODE)
+    file = lab.made_pods.resolv_conf(lab.server.controllers.sandbox(pinger))
+    with changed(lab, f"{NODE}: mv {file} {file}.old", f"{NODE}: mv {file}.old {file}"):
+        assert alarms(lab, "why", CLIENT) == [("pod.resolver", None)]
+
+
+def test_a_mounted_resolv_conf_is_not_checked(lab: RunningLab) -> None:
+    mounts = [{"name": "dns", "mountPath": "/etc/resolv.conf", "subPath": "resolv.conf"}]
+    lab.patch("Pod", "web-1", "default", lambda pod: pod["spec"]["containers"][0].update(volumeMounts=mounts))
+    assert alarms(lab, "why", "default/web-1") == [("pod.resolver", None)]
 
 
 def test_openflow_that_differs(lab: RunningLab) -> None:
@@ -88,4 +130,6 @@ def test_a_repeated_status_keeps_a_loss_until_it_ends(
 
         with changed(lab, f"{server}: iptables -A INPUT -p udp -j DROP", f"{server}: iptables -F"):
             assert [has_loss(), has_loss(), has_loss()] == [True] * 3
+            with mock.patch.object(node_connections, "_choose_samples", side_effect=ClusterError("refused")):
+                assert has_loss()
         assert not has_loss()

@@ -220,6 +220,7 @@ EXAMPLES = [
     ),
     Example(certificates.CertificateExpires, CENTRAL, partial(expire_certificates, days=20)),
     Example(certificates.CertificateExpired, CENTRAL, partial(expire_certificates, days=-1)),
+    Example(certificates.SeveralCas, CENTRAL, partial(expire_certificates, days=400, cas=2)),
     Example(disks.DiskNearlyFull, CENTRAL, _output("df -m", "Avail Use%\n   12 100%\n", FOLLOWER)),
     Example(placement.OmitsNode, KUBE_OVN, _omit_node, about=CNI),
     Example(controller.StaleLease, KUBE_OVN, _expire_lease),

@@ -18,7 +18,6 @@ from tests.support.generated_faults.pod_health import HealthResult
 from tests.support.generated_faults.scenarios import SCENARIOS, State, generate
 from tests.support.generated_faults.states import Result, judge, judge_why_and_status
 from tests.support.lab.places import LabFailed
-from tests.support.lab.running import RunningLab
 
 MAX_UNCHECKED, MIN_NAMED, MIN_LOCATED = 0.05, 0.9, 0.95
 _MIN_STATES_PER_LAB = 20
@@ -92,7 +91,7 @@ def _results(states: Sequence[State], options: argparse.Namespace) -> Iterator[R
                 repeated.add(state.number)
 
 
-def _judge(lab: RunningLab, state: State, options: argparse.Namespace) -> list[Result | HealthResult]:
+def _judge(lab: LargeServicesLab, state: State, options: argparse.Namespace) -> list[Result | HealthResult]:
     traces = [] if options.ask == "why" else judge(lab, state, probe=not options.no_probe)
     health = [] if options.ask == "trace" else judge_why_and_status(lab, state)
     return [*traces, *health]

@@ -10,6 +10,7 @@ from tests.support.lab.objects.custom import ip_object
 from tests.support.lab.objects.made import Object, container, new, pod_of, template
 from tests.support.lab.objects.services import endpoint, endpoint_slice, service_object
 from tests.support.lab.objects.workload_pods import IMAGE, annotations
+from tests.support.lab.pingers import Pingers
 from tests.support.lab.places import run
 from tests.support.lab.recorded import pod_rows
 from tests.support.lab.row_loader import load_rows
@@ -37,6 +38,7 @@ class LargeServicesLab(ConnectedLab):
         for item in _objects():
             self.server.store.create(self.server.catalogue.of(item["kind"]), item)
         cluster.sync()
+        self.pingers = Pingers(self)
 
 
 def _objects() -> Iterator[Object]:

@@ -18,9 +18,10 @@ from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import inside
 from tests.support.lab.topology import Pod
 
-HealthGrade = Literal["right", "not checked", "only with --probe", "false pass", "false alarm", "error"]
+HealthGrade = Literal["right", "not checked", "false pass", "false alarm", "error"]
 _TIMEOUTS = (0.15, 0.5, 1.5)
 _PODS = {pod.key: pod for pod in (*topology.PODS, *POOL)}
+_LOGGED_LAYERS = ("northbound", "southbound", "tunnels")  # whose changes a daemon can notice
 _Finding = Mapping[str, Any]
 
 
@@ -49,7 +50,7 @@ def judge_health(
     """Yield the results for a pod of a connection, and for the cluster. The ``changes`` are in effect."""
     pod = next((end.pod for end in connection.ends if end.pod), PLAIN_PODS[0])
     is_cut_off = not (_reaches_dns(lab, pod) and all(_pings(lab, pod, address) for address in _gateways(pod)))
-    has_faults = any(change.layer != "refusal" for change in changes)
+    layers = {change.layer for change in changes} - {"refusal"}
     for words in (("why", pod.key), ("status",)):
         answer = run(*words)
         findings = [item for item in answer.document.get("findings", ()) if item["severity"] != "info"]
@@ -57,27 +58,23 @@ def judge_health(
         grade: HealthGrade = "not checked" if answer.status == 3 else "right"
         if "findings" not in answer.document or any(item["key"] == CRASHED for item in findings):
             grade = "error"
-        elif any(_is_false(lab, alarm, has_faults=has_faults) for alarm in alarms):
+        elif any(_is_false(lab, alarm, layers) for alarm in alarms):
             grade = "false alarm"
         elif words[0] == "why" and is_cut_off and answer.status == 0:
-            is_on_wire = any(change.layer == "wire" for change in changes)
-            grade = "only with --probe" if is_on_wire and _probe_fails(run, pod) else "false pass"
+            grade = "false pass"
         lines = (f"{item['key']}: {item['title']} {item.get('evidence', '')}" for item in findings)
         text = "\n    ".join((f"{' '.join(words)}: exit {answer.status}", *lines))
         yield HealthResult(words[0], grade, is_cut_off, text)
 
 
-def _probe_fails(run: Callable[..., Answer], pod: Pod) -> bool:
-    findings = run("why", pod.key, "--probe").document["findings"]
-    return any(item["key"] in ("connection.gateway", "connection.dns") for item in findings)
-
-
-def _is_false(lab: RunningLab, alarm: _Finding, *, has_faults: bool) -> bool:
-    """Return whether an alarm names a connection that works, or another fault although nothing was changed."""
+def _is_false(lab: RunningLab, alarm: _Finding, layers: set[str]) -> bool:
+    """Return whether an alarm names a connection that works, or another fault that no change can cause."""
     family, _, target = alarm["key"].partition(".")
+    if family == "log":
+        return layers.isdisjoint(_LOGGED_LAYERS)
     if family not in ("connection", "unreachable") or target == "api":
-        return not has_faults
-    pod = _PODS[alarm["facts"]["pod"].partition("@")[0]]
+        return not layers
+    pod = (_PODS | lab.made_pods.pods)[alarm["facts"]["pod"].partition("@")[0]]
     if target == "dns":
         return _reaches_dns(lab, pod)
     return (_pings if target == "gateway" else _connects_outside)(lab, pod, alarm["facts"]["destination"])

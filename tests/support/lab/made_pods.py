@@ -15,6 +15,7 @@ import signal
 import subprocess
 import sys
 import threading
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from tests.support.lab import recorded, workloads
@@ -50,17 +51,30 @@ class MadePods:
         self.lab = lab
         self._lock = threading.Lock()
         self._count = 0
-        self._pods: dict[str, Pod] = {}
+        self.pods: dict[str, Pod] = {}
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
 
     def has(self, sandbox: Sandbox) -> bool:
-        return self._key(sandbox) in self._pods
+        return self._key(sandbox) in self.pods
 
     def prefix(self, sandbox: Sandbox) -> list[str]:
-        pod = self._pods[self._key(sandbox)]
+        pod = self.pods[self._key(sandbox)]
         if sandbox.host_network:
             return self.lab.node_place(pod.node).prefix()
-        return ["nsenter", f"--net={NETNS / self.lab.netns(pod.key)}", "--wd=/", "--"]
+        network = ["nsenter", f"--net={NETNS / self.lab.netns(pod.key)}", "--wd=/", "--"]
+        mount = '/bin/mount --bind "$0" /etc/resolv.conf && exec "$@"'  # the PATH is that of the image
+        return [
+            *network,
+            "/usr/bin/unshare",
+            "--mount",
+            "/bin/sh",
+            "-c",
+            mount,
+            str(self.resolv_conf(sandbox)),
+        ]
+
+    def resolv_conf(self, sandbox: Sandbox) -> Path:
+        return self.lab.directory / f"resolv.{sandbox.name}.{sandbox.namespace}.conf"
 
     def start(self, sandbox: Sandbox) -> dict[str, str]:
         """Gives the annotations that Kube-OVN would write; returns when the readiness probe's port is open."""
@@ -69,6 +83,8 @@ class MadePods:
         pod = Pod(sandbox.name, sandbox.namespace, sandbox.node, net, ips, "host" if not ips else "normal")
         notes: dict[str, str] = {}
         if ips:
+            search = f"{pod.namespace}.svc.cluster.local svc.cluster.local cluster.local"
+            self.resolv_conf(sandbox).write_text(f"search {search}\nnameserver 10.96.0.10\noptions ndots:5\n")
             run("ip", "netns", "add", self.lab.netns(pod.key))
             workloads.plug_pods(self.lab, node(pod.node), (pod,))
             load_rows(self.lab, recorded.pod_rows(pod))
@@ -82,7 +98,7 @@ class MadePods:
                 }.items()
             }  # fmt: skip
         with self._lock:
-            self._pods[pod.key] = pod
+            self.pods[pod.key] = pod
         if sandbox.command:
             process = subprocess.Popen(
                 [*self.prefix(sandbox), *local_command(sandbox.command)],
@@ -101,7 +117,7 @@ class MadePods:
 
     def stop(self, sandbox: Sandbox) -> None:
         with self._lock:
-            pod = self._pods.pop(self._key(sandbox), None)
+            pod = self.pods.pop(self._key(sandbox), None)
             process = self._processes.pop(self._key(sandbox), None)
         if process is not None:
             with contextlib.suppress(ProcessLookupError):

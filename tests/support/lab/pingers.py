@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 
 from tests.support.lab.api.store import Object
+from tests.support.lab.objects.custom import ip_object
 from tests.support.lab.places import run, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
@@ -26,6 +29,9 @@ class Pingers:
             lambda item: item["spec"]["template"]["spec"].update(hostNetwork=False),
         )
         until(lambda: len(self.pods()) == len(NODES), "the new pingers")
+        for pod in lab.made_pods.pods.values():
+            record = ip_object(pod.lsp, pod.subnet, pod.ips, pod.mac, pod.node, pod.namespace, pod.name)
+            lab.server.store.create(lab.server.catalogue.of("IP"), record)
 
     def pods(self) -> list[Object]:
         server = self._lab.server
@@ -40,6 +46,20 @@ class Pingers:
         """Ping each pinger from each, log the results, and return the number of failures."""
         with ThreadPoolExecutor() as pool:
             return sum(pool.map(self._ping_peers, self.pods()))
+
+    @contextmanager
+    def logging(self) -> Iterator[None]:
+        """Log two rounds, which a real pinger does in about 10 seconds, and clear the logs after the block."""
+        self.run_round()
+        self.run_round()
+        try:
+            yield
+        finally:
+            self.clear_logs()
+
+    def clear_logs(self) -> None:
+        for pod in self.pods():
+            self.log_file(pod).write_text("")
 
     def _ping_peers(self, pod: Object) -> int:
         prefix = self._lab.runtime.exec_prefix(self._lab.server.controllers.sandbox(pod), "pinger")

@@ -16,6 +16,7 @@ from tests.support.lab.handle import TOKENS, ApiOnlyLab
 from tests.support.lab.image import Image
 from tests.support.lab.leader_vips import follow_leaders
 from tests.support.lab.leaders import Role
+from tests.support.lab.made_pods import MadePods
 from tests.support.lab.places import until
 from tests.support.lab.real.server import RealServer, assets
 
@@ -50,6 +51,11 @@ class RunningLab(ApiOnlyLab):
         """What commands find in Kube-OVN's pods."""
         assert isinstance(self.runtime, ClusterRuntime)
         return self.runtime.image
+
+    @property
+    def made_pods(self) -> MadePods:
+        assert isinstance(self.runtime, ClusterRuntime)
+        return self.runtime.made
 
     def wait_for_raft(self) -> None:
         """Wait until all members follow one leader again, and the labels name it: a frozen switch cuts one off."""

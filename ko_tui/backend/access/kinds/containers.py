@@ -27,8 +27,12 @@ class SecurityContext(Part, frozen=True):
     run_as_group: int | None = None
 
 
+class VolumeMount(Part, frozen=True):
+    mount_path: str = ""
+
+
 class Container(Part, frozen=True):
-    """A container. That of a listed or saved pod has no ``command``, ``args``, ``env`` or ``security_context``."""
+    """A container. That of a listed or saved pod has no command, arguments, environment, security context or mounts."""
 
     name: str = ""
     image: str = ""
@@ -38,6 +42,7 @@ class Container(Part, frozen=True):
     args: list[str] | None = None
     env: list[EnvironmentVariable] = []
     security_context: SecurityContext | None = None
+    volume_mounts: tuple[VolumeMount, ...] = ()
 
 
 class ContainerState(Part, frozen=True):

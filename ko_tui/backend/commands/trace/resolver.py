@@ -28,6 +28,7 @@ from ko_tui.ovn.addresses import canonical_text
 from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.ovn.verdict import Verdict
 
+_FILE = "/etc/resolv.conf"
 _MAX_SERVERS = 3  # as in resolv.conf(5)
 _MAX_SEARCHES = 32  # as in the kubelet
 _MAX_NAME_LENGTH = 253
@@ -77,9 +78,13 @@ def look_up(cluster: Cluster, plan: TracePlan, prober: Prober) -> Finding:
 
 
 def name_servers(cluster: Cluster, pod: Endpoint) -> Sequence[str]:
-    """Return the name servers that the kubelet gives a pod; none if they are only assumed. Raises KoError."""
+    """Return the name servers that the kubelet gives a pod. Raises KoError if they are not known."""
     resolver = _resolver_of(cluster, pod, _spec_of(cluster, pod))
-    return () if resolver.is_assumed else resolver.servers
+    if resolver.is_assumed:
+        raise ClusterError(
+            tr("The DNS settings of {node} could not be read from its kube-ovn-pinger.", node=pod.node)
+        )
+    return resolver.servers
 
 
 def _search(prober: Prober, resolver: _Resolver, hostname: str, address: str) -> tuple[str, Verdict, str]:
@@ -137,7 +142,10 @@ def _named_client(cluster: Cluster, plan: TracePlan) -> Endpoint:
 def _spec_of(cluster: Cluster, client: Endpoint) -> PodSpec:
     if client.kind == "node":
         return PodSpec(dns_policy="Default")
-    return Pod(whole_object(cluster.source, PODS, client.namespace, client.name)).spec
+    pod = Pod(whole_object(cluster.source, PODS, client.namespace, client.name))
+    if any(mount.mount_path == _FILE for container in pod.containers for mount in container.volume_mounts):
+        raise ClusterError(tr("{pod} mounts its own resolv.conf, which is not read.", pod=client.display_key))
+    return pod.spec
 
 
 def _resolver_of(cluster: Cluster, client: Endpoint, spec: PodSpec) -> _Resolver:
@@ -172,7 +180,7 @@ def _pinger_resolver(cluster: Cluster, node: str) -> _Resolver:
 
 
 def _read_resolv_conf(cluster: Cluster, pod: PodRef) -> _Resolver:
-    run = require_success(cluster.run(pod, ("cat", "/etc/resolv.conf"), timeout=TIMEOUT))
+    run = require_success(cluster.run(pod, ("cat", _FILE), timeout=TIMEOUT))
     values: dict[str, list[str]] = {}
     for keyword, *words in filter(None, map(str.split, run.stdout.splitlines())):
         values.setdefault(keyword, []).extend(words)

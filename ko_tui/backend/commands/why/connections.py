@@ -25,6 +25,8 @@ from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, tra
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
 from ko_tui.backend.model.finding import Finding, Severity, quiet
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.nodes.pinger import pings_pass_tunnel
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
 from ko_tui.backend.paths.trace.model import TraceResult
@@ -33,6 +35,7 @@ from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.packet import split_port
 
 NO_WAY_OUT = "connection.outside"
+PATH_NOT_CHECKED = "pod.unverified"
 _WITHOUT_ROUTE = ("no_route", "no_router", "kernel.no_route")
 _UNREAD = (PATH_UNREAD, "probe.not_run")
 
@@ -78,7 +81,11 @@ def connection_steps(
     purposes = {each.purpose for each in needed}
     if "outside" in purposes and "dns" not in purposes and not traced.check("dns").traced:
         steps.append(_unverified("dns", tr("Its name server is not known, or is not reached through OVN.")))
+    steps += needs.unread_resolver()
     steps += _outside_steps([each for each in followed if each.needed.purpose == "outside"])
+    if cluster.live and not probe and any(each.may_probe for each in needed):
+        advice = tr("Try it for real with --probe.")
+        steps = [replace(step, next_step=advice) if step.key == PATH_NOT_CHECKED else step for step in steps]
     return _without_consequences(steps)
 
 
@@ -95,10 +102,7 @@ def _followed(
         if not (summary.is_lost or needed.is_physical):
             summary = replace(summary, reason=PATH_UNREAD)
         return _Followed(needed, summary, needed.request.destination)
-    if needed.request.backend and result.works:
-        summary = replace(summarize_connection(needed.request, result), outcome=Outcome.ALLOWED)
-        return _Followed(needed, summary, split_port(result.plan.dialled)[0], tr("one server was read"))
-    if needed.request.backend:  # the other servers decide whether it is an outage
+    if needed.request.backend and not result.works:  # the other servers decide whether it is an outage
         needed = needed._replace(request=replace(needed.request, backend=""))
         return _followed(
             cluster, needed, follow_connections(cluster, [needed.request], cancel)[0], cancel, probe=probe
@@ -108,21 +112,55 @@ def _followed(
 
         with fresh_facts():
             result = with_probe(cluster, result, cancel or Cancel(), quiet)
-    limit = _describe_limit(needed, result, probe=probe)
-    return _Followed(
-        needed, summarize_connection(needed.request, result), split_port(result.plan.dialled)[0], limit
-    )
+    limit = join("; ", _limits(needed, result, probe=probe))
+    return _Followed(needed, _summary(needed, result), split_port(result.plan.dialled)[0], limit)
 
 
-def _describe_limit(needed: NeededConnection, result: TraceResult, *, probe: bool) -> str:
+def _summary(needed: NeededConnection, result: TraceResult) -> ConnectionSummary:
+    """Return the summary of a connection. Only real packets show that the network between two nodes passes it."""
+    summary = summarize_connection(needed.request, result)
+    if not result.works:
+        return summary
+    if result.model.cluster.live and (tunnel := _untested_tunnel(result)):
+        why = tr(
+            "The nodes pass it, but no recent ping of kube-ovn-pinger confirms the tunnel between {near} and {far}.",
+            near=tunnel[0],
+            far=tunnel[1],
+        )
+        return replace(summary, outcome=Outcome.NOT_CHECKED, reason=PATH_UNREAD, why=why)
+    if needed.request.backend or needed.is_assumed or _is_unconfirmed(result):
+        return replace(summary, outcome=Outcome.ALLOWED)
+    return summary
+
+
+def _is_unconfirmed(result: TraceResult) -> bool:
+    """Return whether the path leaves a node by an underlay network, or by a tunnel without recent pings."""
+    return _has_untested_wire(result) and (not result.tunnels or _untested_tunnel(result) is not None)
+
+
+def _has_untested_wire(result: TraceResult) -> bool:
+    return any((step.part, step.kind) == ("wire", "untested") for step in result.flows.steps)
+
+
+def _untested_tunnel(result: TraceResult) -> tuple[str, str] | None:
+    tunnels = sorted(result.tunnels) if _has_untested_wire(result) else ()
+    untested = (pair for pair in tunnels if not read_or(False, pings_pass_tunnel, result.model, *pair))
+    return next(untested, None)
+
+
+def _limits(needed: NeededConnection, result: TraceResult, *, probe: bool) -> Iterator[str]:
+    if needed.is_assumed:
+        yield tr("assumed to be its name server")
+    if needed.request.backend:
+        yield tr("one server was read")
     if probe and needed.nic.vm:
-        return tr("not probed: a probe cannot start in a guest")
-    if probe:
-        return tr("probed") if needed.may_probe else tr("not probed: no external address is known")
-    if result.model.cluster.live and not result.flows.steps:
-        return tr("only the logical flows were read")
-    is_untested = any((step.part, step.kind) == ("wire", "untested") for step in result.flows.steps)
-    return tr("not tested between the nodes") if is_untested else ""
+        yield tr("not probed: a probe cannot start in a guest")
+    elif probe:
+        yield tr("probed") if needed.may_probe else tr("not probed: no external address is known")
+    elif result.model.cluster.live and not result.flows.steps:
+        yield tr("only the logical flows were read")
+    elif _is_unconfirmed(result):
+        yield tr("not tested between the nodes")
 
 
 def _target_steps(check: TargetCheck, followed: Sequence[_Followed]) -> Iterator[Finding]:
@@ -249,10 +287,9 @@ def _unverified(target: Target | Purpose, why: str, *, is_unread: bool = False) 
     name = tr("external addresses") if target == "outside" else tr(TARGET_PHRASES[target])
     return Finding(
         Severity.UNKNOWN if is_unread else Severity.INFO,
-        "pod.unverified",
+        PATH_NOT_CHECKED,
         tr("The path to {name} was not checked", name=name),
         why,
-        next_step=tr("Try it for real with --probe."),
         facts={"target": target},
     )
 

@@ -20,10 +20,12 @@ from ko_tui.backend.commands.status.tracing import MAX_SERVERS, cluster_dns, dns
 from ko_tui.backend.commands.trace.resolver import name_servers
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
 from ko_tui.ovn.packet import Protocol, is_address
 
@@ -34,13 +36,17 @@ _EXTERNAL_FLAG = "--external-address="
 
 
 class NeededConnection(NamedTuple):
-    """A ``request`` from a ``nic``. It ``is_physical`` if the gateway of that NIC is on a physical network."""
+    """A ``request`` from a ``nic``. It ``is_physical`` if the gateway of that NIC is on a physical network.
+
+    A name server ``is_assumed`` if the resolv.conf of the pod is not known.
+    """
 
     purpose: Purpose
     nic: Endpoint
     request: TraceRequest
     is_physical: bool
     may_probe: bool = True
+    is_assumed: bool = False
 
 
 class PodNeeds:
@@ -50,6 +56,7 @@ class PodNeeds:
         self._cluster = cluster
         self._pod = pod
         self._endpoints = endpoints
+        self._uses_dns = pod.kind != "attachment" or pod.has_default_route
 
     def gateways(self) -> Iterator[NeededConnection]:
         """Yield a ping for each address of each NIC."""
@@ -63,16 +70,39 @@ class PodNeeds:
 
         Of a Service with many endpoints, only one is followed.
         """
-        if self._pod.kind == "attachment" and not self._pod.has_default_route:
+        if not self._uses_dns:
             return
-        for server in self._name_servers(traced):
+        given = read_or(None, given_name_servers, current_model(self._cluster), self._pod)
+        is_assumed = given is None or not (given or is_address(self._pod.resolver))
+        for server in self._name_servers(given or [self._pod.resolver], traced):
             nic = self._pod.nic_to(server.ips)
             if not any(_can_send(nic, address) for address in server.ips):
                 continue
             query = self._connection("dns", nic, server.key, Protocol.UDP, 53)
             servers = dns_servers(self._cluster, server, nic)
             backend = servers[0] if len(servers) > MAX_SERVERS and not for_probe else ""
-            yield query._replace(request=replace(query.request, backend=backend))
+            yield query._replace(request=replace(query.request, backend=backend), is_assumed=is_assumed)
+
+    def unread_resolver(self) -> Iterator[Finding]:
+        """Yield why the name servers of a pod in a live cluster are not known."""
+        pod = self._pod
+        if not (self._uses_dns and self._cluster.live and has_own_port(pod)):
+            return
+        try:
+            given_name_servers(current_model(self._cluster), pod)
+        except UnreadError as error:
+            advice = tr(
+                "Read it in the pod: kubectl exec -n {namespace} {name} -- cat /etc/resolv.conf",
+                namespace=pod.namespace,
+                name=pod.name,
+            )
+            yield Finding(
+                Severity.UNKNOWN,
+                "pod.resolver",
+                tr("Its name server is not known"),
+                error.reason,
+                next_step=advice,
+            )
 
     def ways_out(self, *, for_probe: bool) -> Iterator[NeededConnection]:
         """Yield a connection for each IP family. A probe pings only what the cluster's own pinger does."""
@@ -95,10 +125,10 @@ class PodNeeds:
         own = guest.nic_on(nic.lsp) if guest else None
         return not (own and own.lacks_ipv6(needs_route=needs_route))
 
-    def _name_servers(self, traced: TargetCheck) -> Iterator[Endpoint]:
+    def _name_servers(self, addresses: Sequence[str], traced: TargetCheck) -> Iterator[Endpoint]:
         pod = self._pod
         services = [end for end in self._endpoints if end.kind == "service"]
-        for address in given_name_servers(current_model(self._cluster), pod) or [pod.resolver]:
+        for address in addresses:
             if is_address(address):
                 owners = (end for end in services if address in end.ips)
                 yield next(owners, Endpoint("address", address, ips=(address,)))
@@ -118,9 +148,11 @@ class PodNeeds:
 
 @fact("resolv.conf")
 def given_name_servers(model: Model, pod: Endpoint) -> Sequence[str]:
-    """Return the name servers in the resolv.conf of a pod; none if they cannot be read."""
-    is_readable = not pod.vm and (model.cluster.live or is_address(pod.resolver))
-    return read_or((), name_servers, model.cluster, pod) if is_readable else ()
+    """Return the name servers in the resolv.conf of a pod; none for most snapshots and guests. Raises UnreadError."""
+    if pod.vm and pod.resolver != CLUSTER_DNS:  # otherwise KubeVirt passes on those of the launcher
+        return ()
+    is_readable = model.cluster.live or is_address(pod.resolver)
+    return name_servers(model.cluster, pod) if is_readable else ()
 
 
 def _leaves_by_other_network(model: Model, nic: Endpoint) -> bool:

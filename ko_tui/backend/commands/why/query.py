@@ -46,7 +46,7 @@ from ko_tui.backend.commands.status.tracing import target_backends
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.commands.whois.query import Whois, WhoisResult, whois
-from ko_tui.backend.commands.why.connections import connection_steps
+from ko_tui.backend.commands.why.connections import NO_WAY_OUT, PATH_NOT_CHECKED, connection_steps
 from ko_tui.backend.commands.why.needs import PodNeeds, given_name_servers
 from ko_tui.backend.commands.why.records import differing_records
 from ko_tui.backend.commands.why.vm import explain_stopped, with_guest
@@ -382,9 +382,23 @@ def _check_running(
     if not (connections.not_checked or any(step.key == CRASHED for step in steps)):
         needs = PodNeeds(cluster, nics[0], inventory.endpoints)
         steps += findings_of(partial(connection_steps, cluster, needs, connections, cancel, probe=probe))
-    if any(step.facts.get("reason") == NODE_DIFFERS for step in steps):  # its effect on the pod is known now
-        steps = [step for step in steps if step.key != ForeignDrop.key]
-    return sorted(steps, key=lambda step: (step.severity not in PASSED, step.severity is Severity.INFO))
+    return sorted(_without_repeats(steps), key=_position)
+
+
+def _without_repeats(steps: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield the steps, with only one for a fault that a check and a connection have both found."""
+    keys = {step.key for step in steps if step.severity in (Severity.CRITICAL, Severity.WARNING)}
+    reasons = {step.facts.get("reason") for step in steps}
+    for step in steps:
+        is_traced_drop = step.key == ForeignDrop.key and NODE_DIFFERS in reasons
+        has_known_cause = step.key == NO_WAY_OUT and step.facts["reason"] in keys
+        if not (is_traced_drop or has_known_cause):
+            yield step
+
+
+def _position(step: Finding) -> tuple[bool, bool, bool]:
+    """Return a sort key: what works, causes, the lost pings that they may explain, and notes."""
+    return step.severity not in PASSED, step.severity is Severity.INFO, step.key.startswith("pinger.")
 
 
 def _inventory_around(cluster: Cluster, nic: Endpoint, cancel: Cancel | None) -> Inventory:
@@ -412,7 +426,7 @@ def _inside_steps(nics: Sequence[Endpoint], checks: EndpointChecks) -> Iterator[
 
 def _unverified_title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     """Return the verdict on a pod without a problem; "" if all of its paths were verified."""
-    names = [tr(STEP_NAMES[check.facts["target"]]) for check in checks if check.key == "pod.unverified"]
+    names = [tr(STEP_NAMES[check.facts["target"]]) for check in checks if check.key == PATH_NOT_CHECKED]
     if not names:
         return ""
     return tr(
@@ -426,7 +440,11 @@ def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     if problems:
         return _problem_title(nic, problems, checks)
     if unknown := next((check for check in checks if check.severity is Severity.UNKNOWN), None):
-        return failure_headline(nic, unknown)
+        return (
+            _unverified_title(nic, checks)
+            if unknown.key == PATH_NOT_CHECKED
+            else failure_headline(nic, unknown)
+        )
     policy = next(filter(is_policy_note, checks), None)
     return tr("{pod}: {cause}", pod=nic.key, cause=policy.title) if policy else _unverified_title(nic, checks)
 

@@ -60,7 +60,7 @@ def overdue_certificates(cluster: Cluster, container: PodRef) -> list[Certificat
         if isinstance(outcome, KoError):
             raise outcome
         if outcome.due_at < cluster_now(cluster) and not (
-            outcome.file == _CA and _has_several_cas(cluster, container)
+            outcome.file == _CA and has_several_cas(cluster, container)
         ):
             overdue.append(outcome)
     return sorted(overdue, key=lambda certificate: certificate.ends_at)
@@ -75,7 +75,7 @@ def _read(cluster: Cluster, container: PodRef, file: str) -> Certificate:
     return Certificate(file, start, end)
 
 
-def _has_several_cas(cluster: Cluster, container: PodRef) -> bool:
-    """After a change of the CA, the first one may no longer be in use."""
+def has_several_cas(cluster: Cluster, container: PodRef) -> bool:
+    """Return whether the CA file is a bundle, whose first certificate may not be in use. Raises KoError."""
     run = cluster.run(container, ("grep", "-c", "BEGIN.CERTIFICATE", _CA), timeout=TIMEOUT)
     return require_success(run).stdout.strip() != "1"

@@ -16,7 +16,7 @@ from ko_tui.backend.access.cluster.pods import (
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.facts.certificates import RENEW, overdue_certificates
+from ko_tui.backend.model.facts.certificates import RENEW, has_several_cas, overdue_certificates
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
@@ -67,6 +67,17 @@ class CertificateExpired(CertificateExpires, frozen=True):
         return True
 
 
+class SeveralCas(Problem, frozen=True):
+    key = "certificate.several_cas"
+    severity = Severity.INFO
+    title = N_("The expiry of OVN's CA was not checked: its file has several certificates")
+    effect = N_("There is no warning before the CA in use expires.")
+    advice = N_(
+        "Read their dates: kubectl exec -n {namespace} {pod} -- openssl storeutl -noout -text /var/run/tls/cacert"
+    )
+    pod: str
+
+
 @Central.check
 @fact(N_("certificates"))
 def check_certificates(model: Model, central: Central) -> Sequence[Problem]:
@@ -75,7 +86,7 @@ def check_certificates(model: Model, central: Central) -> Sequence[Problem]:
         return ()
     for pod in _running_pods(model):
         with suppress(NotInSnapshotError):
-            return _problems_in(model, central, pod)
+            return _problems_in(model, central, pod) or _unchecked_in(model, central, pod)
     return ()
 
 
@@ -87,6 +98,14 @@ def _problems_in(model: Model, central: Central, pod: Pod) -> Sequence[Problem]:
     variant = CertificateExpired if expired else CertificateExpires
     files = tuple(certificate.file for certificate in expired or overdue)
     return [variant(central, first.title, first.end_date, files, pod.name) for first in overdue[:1]]
+
+
+def _unchecked_in(model: Model, central: Central, pod: Pod) -> Sequence[Problem]:
+    container = tool_container(pod.raw)
+    is_bundle = faults_in_pod(
+        model, (container, SeveralCas), partial(has_several_cas, model.cluster, container)
+    )
+    return [SeveralCas(central, pod.name)] if is_bundle else []
 
 
 def _may_use_tls(model: Model) -> bool:

@@ -152,6 +152,25 @@ def check_pinger(model: Model, node: NodeSubject) -> Iterator[Problem]:
     yield from filter(None, (_problem_of(model, node, results.pod, target) for target in failed))
 
 
+def pings_pass_tunnel(model: Model, near: str, far: str) -> bool:
+    """Return whether the last pings between the pingers of two nodes got replies through their tunnel.
+
+    Raises UnreadError.
+    """
+    has_passed = False
+    for node, peer in ((near, far), (far, near)):
+        results = pinger_results(model, node)
+        if peer in _peer_nodes(results.failed | results.suspect):
+            return False
+        has_passed |= peer in _peer_nodes(results.passed) and _is_on_overlay(model, results.pod)
+    return has_passed
+
+
+def _is_on_overlay(model: Model, key: str) -> bool:
+    pod = model.object(Pod, key)
+    return pod is not None and not pod.spec.host_network and not pod.raw.ovn_annotation("vlan_id")
+
+
 def _is_isolated(results: PingerResults) -> bool:
     return len(_peer_nodes(results.failed)) > 1 and not _peer_nodes(results.passed)
 

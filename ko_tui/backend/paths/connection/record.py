@@ -48,6 +48,7 @@ class PathRecord:
     def __init__(self, endpoint: str = "", expected: Sequence[str] = ()) -> None:
         self.expected = expected  # the endpoints that the Service has
         self.steps: list[PathStep] = []
+        self.tunnels: set[tuple[str, str]] = set()  # the sending and the receiving node of each
         self.endpoint = endpoint
         self.endpoints: Sequence[str] = ()
         self.finding: Finding | None = None
@@ -97,6 +98,7 @@ class PathRecord:
         is_first_loss = loss is not None and loss.verdict is Verdict.DROPPED and not other.is_reply
         later = [] if is_first_loss else self.steps[index:]
         self.steps = list(dict.fromkeys((*self.steps[:index], *other.steps, *later)))
+        self.tunnels |= other.tunnels
         self.has_ended_early |= other.has_ended_early
         if loss and (is_first_loss or self.finding is None or self.finding.verdict is Verdict.UNKNOWN):
             self.finding = loss

@@ -188,6 +188,7 @@ def _check_leg(leg: TraceResult, trace: DatapathTrace | KoError, record: PathRec
     for before, after in pairwise(trace.passes):
         if before.sent and before.sent.tunnel:
             pass_tunnel(leg.model, before.sent.tunnel, before.node, after.node, record)
+            record.tunnels.add((before.node, after.node))
         if before.node != after.node:
             record.add_wire()
     _check_end(leg, trace)

@@ -125,7 +125,8 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
     result = _with_steps(_real_trace(predicted, shown), shown)
     if shown.record.finding:
         return _with_summary(_with_loss(result, shown), walks)
-    return _with_success(result, walks)
+    tunnels = frozenset(tunnel for walk in walks for tunnel in walk.record.tunnels)
+    return _with_success(replace(result, tunnels=tunnels), walks)
 
 
 def _with_confirmed_drop(cluster: Cluster, result: TraceResult) -> TraceResult:

@@ -173,6 +173,7 @@ class TraceResult(Struct, frozen=True, dict=True):
     reply_leg: TraceResult | None = (
         None  # a reply with the addresses that the kernels give it, if OVN loses it
     )
+    tunnels: frozenset[tuple[str, str]] = frozenset()  # the pairs of nodes, on the paths to all endpoints
     attempt: Attempt | None = None
     counts: Sequence[PointCounts] = ()  # of real packets, in the order of the request
     packets: RecordedPackets = RecordedPackets()  # for a snapshot
