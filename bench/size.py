@@ -85,7 +85,8 @@ COMMANDS = {
     # A source route of the small lab keeps default/web-0 from DNS. In a large cluster, that is not traced.
     "status": Command("status", exit_code=1, other_exit_code=0),
     "whois": Command("whois {open_ip}"),
-    "why": Command("why default/client"),  # the added pods have no network namespace to look into
+    # The added pods have no network namespace to look into, and no pinger confirms the tunnels.
+    "why": Command("why default/client", exit_code=3, other_exit_code=0),
     "why_blocked": Command("why {blocked}", exit_code=3, other_exit_code=0),
     "why_workload": Command("why {workload} -n {namespace}", exit_code=3, other_exit_code=0),
     "pods_namespace": Command("pods -n {namespace}"),

@@ -20,6 +20,7 @@ from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.paths.trace import engine, ovn_trace, service
 from ko_tui.ovn.verdict import Verdict
 from tests.support.folders import FIXTURES
+from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
 from tests.support.lab.round_trips import PATIENT, DelayedSource
 from tests.support.lab.running import RunningLab
 
@@ -100,7 +101,8 @@ def test_the_objects_of_flows_come_from_the_copy(running_lab: RunningLab) -> Non
 
 def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
     with command(running_lab) as session:
-        assert session.delayed.run(lambda: Why("default/client").run(session)).ok
+        findings = session.delayed.run(lambda: Why("default/client").run(session)).findings
+        assert {item.key for item in findings if item.severity != "info"} == UNKNOWN_WITHOUT_PINGERS
         # Usually 35, of which 20 are for its connections.
         # It depends on which threads get the idle connections; the others need two more each time.
         assert session.delayed.round_trips <= 48, session.delayed.timeline()

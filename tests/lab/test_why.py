@@ -15,6 +15,7 @@ from tests.support.broken_pods import (
     missing_volume,
     no_route,
 )
+from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
 from tests.support.lab.places import NETNS, run
 from tests.support.lab.running import RunningLab
 
@@ -36,7 +37,8 @@ def test_the_first_missing_step_is_named(
 ) -> None:
     key, title = STATES[undo]
     done = line(pod.lab, "why", pod.key, "--json")
-    assert done.status == 0, done.out
+    findings = json.loads(done.out)["findings"]
+    assert {item["key"] for item in findings if item["severity"] != "info"} == UNKNOWN_WITHOUT_PINGERS
     undo(pod)
     done = line(pod.lab, "why", pod.key, "--json")
     steps = json.loads(done.out)["checks"]

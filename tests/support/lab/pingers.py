@@ -15,6 +15,10 @@ from tests.support.lab.topology import NODES
 from tests.support.pinger_log import log_line, ping
 
 PINGER = "kube-ovn-pinger"
+UNKNOWN_WITHOUT_PINGERS = {
+    "pod.unverified",
+    "pod.resolver",
+}  # in why POD: the tunnels to DNS, and the name server
 
 
 class Pingers:

@@ -68,7 +68,7 @@ def own(servers: list[str], *searches: str) -> dict[str, Any]:
     ],
 )
 def test_lookup(monkeypatch: pytest.MonkeyPatch, spec: dict[str, Any], name: str, verdict: Verdict) -> None:
-    pod = Mock(kind="pod", namespace="default")
+    pod = Mock(kind="pod", namespace="default", containers=[])
     pod.spec = msgspec.convert(spec, PodSpec)
     for function in ("whole_object", "Pod", "find_endpoint", "ready_pod"):
         monkeypatch.setattr(resolver, function, lambda *_: pod)

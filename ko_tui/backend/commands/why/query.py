@@ -386,13 +386,13 @@ def _check_running(
 
 
 def _without_repeats(steps: Sequence[Finding]) -> Iterator[Finding]:
-    """Yield the steps, with only one for a fault that a check and a connection have both found."""
+    """Yield the steps, and describe a fault once if a check and a connection have both found it."""
     keys = {step.key for step in steps if step.severity in (Severity.CRITICAL, Severity.WARNING)}
     reasons = {step.facts.get("reason") for step in steps}
     for step in steps:
-        is_traced_drop = step.key == ForeignDrop.key and NODE_DIFFERS in reasons
-        has_known_cause = step.key == NO_WAY_OUT and step.facts["reason"] in keys
-        if not (is_traced_drop or has_known_cause):
+        if step.key == NO_WAY_OUT and step.facts["reason"] in keys:
+            yield replace(step, evidence=tr("See the cause above."), next_step="")
+        elif not (step.key == ForeignDrop.key and NODE_DIFFERS in reasons):
             yield step
 
 
