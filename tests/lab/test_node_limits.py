@@ -35,6 +35,7 @@ from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_sections
+from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
 from tests.support.lab.round_trips import PATIENT
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES, WORKER, WORKER2
@@ -161,7 +162,7 @@ def test_why_gives_a_verdict_and_lists_only_some_pods(
     result = why.Why("default/server").run(session)
     pod_lists = [request.query for request in running_lab.audit[earlier:] if request.path == "/api/v1/pods"]
     assert pod_lists and all("Selector=" in query for query in pod_lists), pod_lists
-    assert result.ok is True
+    assert {item.key for item in result.findings if item.severity != "info"} == UNKNOWN_WITHOUT_PINGERS
     assert "pod.inside" in [check.key for check in result.checks]
     assert {"gateway", "dns"} <= {check.facts.get("target") for check in result.checks}
     assert len({run.pod for run in session.runs if run.pod.container == "openvswitch"}) == 3, (

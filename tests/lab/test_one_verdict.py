@@ -104,7 +104,12 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
         ip("route", "replace", "default", "via", GATEWAY)
     assert (why.status, [finding["key"] for finding in json.loads(why.out)["findings"]]) == (
         1,
-        ["pod.address_removed", "connection.gateway", "connection.outside"],  # the nodes have no IPv6 route
+        [
+            "pod.address_removed",
+            "connection.gateway",
+            "pod.resolver",
+            "connection.outside",
+        ],  # the nodes have no IPv6 route
     )
     for answer in connections:
         finding = json.loads(answer.out)["findings"][0]

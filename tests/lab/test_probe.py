@@ -179,14 +179,6 @@ def test_drop_needs_a_node_with_current_flows(lab: RunningLab) -> None:
     assert {source["source"]: source["outcome"] for source in sources}[CLIENT] == "not_checked"
 
 
-@pytest.mark.parametrize(
-    "fault", [{"command": "nsenter", "code": 403}, {"path": "endpointslices", "code": 500}]
-)
-def test_pod_with_an_unread_step_is_not_checked(lab: RunningLab, fault: dict[str, Any]) -> None:
-    with lab.faults.active("http_status", **fault):
-        assert run_json(lab, "why", SERVER).status == 3
-
-
 def test_open_ports_name_a_virtual_ip_as_not_checked(lab: RunningLab) -> None:
     options = "virtual-ip=10.16.0.200 virtual-parents=web-1.default"
     change = f"nb: lsp-add ovn-default vip1 -- lsp-set-type vip1 virtual -- lsp-set-options vip1 {options}"

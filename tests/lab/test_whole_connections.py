@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
+from typing import Any
 from unittest import mock
 
 import pytest
@@ -84,6 +85,19 @@ def test_a_mounted_resolv_conf_is_not_checked(lab: RunningLab) -> None:
     assert alarms(lab, "why", "default/web-1") == [("pod.resolver", None)]
 
 
+@pytest.mark.parametrize("engine", ["local", "ovn-trace"])
+@pytest.mark.parametrize("hops", [(3, 4), (4, 3)])
+def test_equal_priorities_are_no_fault_of_a_node(lab: RunningLab, engine: str, hops: tuple[int, int]) -> None:
+    policies = (
+        f"lr-policy-add ovn-cluster 32000 ip4.dst==198.51.100.0/{length} reroute 100.64.0.{hop}"
+        for length, hop in zip((24, 25), hops, strict=True)
+    )
+    with changed(lab, f"nb: {' -- '.join(policies)}", "nb: lr-policy-del ovn-cluster 32000"):
+        for source in (CLIENT, "default/web-1"):
+            keys = dict(alarms(lab, "trace", source, "198.51.100.7", "icmp", "--ovs", "--engine", engine))
+            assert "node_differs" not in keys
+
+
 def test_openflow_that_differs(lab: RunningLab) -> None:
     with changed(lab, MISDIRECT, REDIRECT):
         assert not connects(lab, DNS)
@@ -133,3 +147,11 @@ def test_a_repeated_status_keeps_a_loss_until_it_ends(
             with mock.patch.object(node_connections, "_choose_samples", side_effect=ClusterError("refused")):
                 assert has_loss()
         assert not has_loss()
+
+
+@pytest.mark.parametrize(
+    "fault", [{"command": "nsenter", "code": 403}, {"path": "endpointslices", "code": 500}]
+)
+def test_pod_with_an_unread_step_is_not_checked(lab: RunningLab, fault: dict[str, Any]) -> None:
+    with lab.faults.active("http_status", **fault):
+        assert run_json(lab, "why", CLIENT).status == 3

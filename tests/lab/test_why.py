@@ -79,6 +79,7 @@ def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> N
         "pod.no_default_route",
         "connection.dns",
         "connection.api",
+        "pod.resolver",
     ]
 
 
@@ -86,6 +87,7 @@ def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> N
 def test_a_policy_is_shown_as_in_pods(running_lab: RunningLab, line: CommandLine) -> None:
     why = json.loads(line(running_lab, "why", "prod/api-6b9f7", "--json").out)
     pods = json.loads(line(running_lab, "pods", "~^prod/api-6b9f7$", "--json").out)
+    findings = [finding for finding in why["findings"] if finding["key"] not in UNKNOWN_WITHOUT_PINGERS]
     # The nodes of this lab have no default route.
-    assert [finding["key"] for finding in why["findings"]] == ["connection.blocked", "connection.outside"]
-    assert why["findings"][0]["facts"] == pods["findings"][0]["facts"]
+    assert [finding["key"] for finding in findings] == ["connection.blocked", "connection.outside"]
+    assert findings[0]["facts"] == pods["findings"][0]["facts"]

@@ -241,6 +241,8 @@ def _check_end(leg: TraceResult, trace: DatapathTrace) -> None:
         return
     if is_on_provider_bridge:
         raise PathEnds(PathStep("openflow", place, tr("continues on the physical network"), "unread"))
+    if trace.took_equal_flow:
+        raise PathEnds.unread("openflow", place, trace.summary)
     if not (changes or _is_certain(leg, trace)):
         why = next(iter(trace.notes), tr("it depends on conntrack or on a hash"))
         raise PathEnds(PathStep("openflow", place, tr("not read: {why}", why=why), "unread"))

@@ -110,7 +110,10 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
         if note := read_or(None, loss_between_nodes, result.diagnosis.of_packet.key, examined):
             step = with_cluster_options(NextStep(note.key, note.next_step), result.model)
             diagnosis = replace(result.packet_diagnosis.followed_by(note), next_steps=(step,))
-            result = replace(result, packet_diagnosis=diagnosis)
+            flows = replace(
+                result.flows, steps_before=examined.flows.steps_before, steps_after=examined.flows.steps_after
+            )
+            return replace(result, packet_diagnosis=diagnosis, flows=flows)
     predicted = replace(result, model=current_model(cluster))
     walks = _walk_endpoints(predicted)
     if predicted.works is None or not _failure_stands(predicted, walks[0]):

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, Fit, NodePass, TableLookup
+from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.verdict import Verdict
@@ -37,6 +38,8 @@ def compare_with_logical(
     findings = list(walk.findings)
     if finding := _compare_ends(walk, passes[-1], verdict, is_flooded=is_flooded, unbound=unbound):
         findings.append(finding)
+    if walk.tie and findings and not describe_culprit(passes[-1].lookups):
+        return replace(trace, summary=walk.tie, took_equal_flow=True)
     notes = list(trace.notes)
     if walk.lost_after_choice:
         notes.append(tr("The OpenFlow path could not be followed after backend selection."))
@@ -66,6 +69,7 @@ class _Walk:
         self.diverged = False
         self.overran = False  # the nodes have more lookups than the logical trace has stages
         self.lost_after_choice = False
+        self.tie = ""  # a sentence, if the first difference is a flow of the same priority
         self._stages = stages
         self._first_tables = first_tables
         self._choice_pipeline: Hashable = None  # in which the logical trace's choice of a backend is assumed
@@ -152,6 +156,13 @@ class _Walk:
             fit, why = excuse
             return replace(lookup, fit=fit, fit_reason=why)
         logical = expected.stage
+        if is_printed and lookup.rule.priority == logical.priority and not self.findings:
+            self.tie = tr(
+                "In {stage}, node {node} takes another flow of the same priority.",
+                stage=lookup.stage,
+                node=node,
+            )
+            return replace(lookup, fit="other-flow", fit_reason=self.tie)
         takes = tr("one that only continues to the next table")
         if is_printed:
             takes = tr(
