@@ -27,7 +27,12 @@ _KIND_TITLES = {
     "address": N_("Address"),
 }
 # These states have no problem, but get no tick: not everything was checked, or not recently.
-_PARTLY_CHECKED = (RowState.UNRECORDED.key, RowState.NODE_UNQUERIED.key, RowState.INSIDE_SKIPPED.key)
+_PARTLY_CHECKED = (
+    RowState.UNRECORDED.key,
+    RowState.NODE_UNQUERIED.key,
+    RowState.INSIDE_SKIPPED.key,
+    RowState.GUEST_SKIPPED.key,
+)
 _UNCHECKED_STATES = (*_PARTLY_CHECKED, RowState.CHECKING.key, RowState.OLD.key)
 
 

@@ -112,7 +112,7 @@ def step_lines(steps: Sequence[Finding], width: int) -> list[Line]:
 
 def _record_lines(step: Finding) -> list[Line]:
     """Return the records of a NIC side by side."""
-    if step.key != "pod.records":
+    if "records" not in step.facts:
         return []
     rows = [
         [tr(source), *(visible(value) or "-" for value in values)]

@@ -25,7 +25,6 @@ from ko_tui.backend.access.source import (
     LEASES,
     PODS,
     VMIS,
-    VMS,
     ExecResult,
     Listing,
     NotFoundError,
@@ -171,7 +170,7 @@ class ChangedCluster:
     def add_object(self, kind: str, fields: Mapping[str, Any]) -> None:
         """Add an object, an Event or a Lease in its JSON form."""
         item = msgspec.convert(fields, KubeObject)
-        unregistered = {"Event": EVENTS, "Lease": LEASES, "VmDefinition": VMS}
+        unregistered = {"Event": EVENTS, "Lease": LEASES}
         self._objects[unregistered.get(kind) or KINDS[kind].resource, item.key] = item
         _forget_reads(self.session)
 

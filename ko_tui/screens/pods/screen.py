@@ -61,9 +61,10 @@ _PASSED = ("ok", "skipped")
 
 
 class PodListing(NamedTuple):
-    """An inventory, the searchable text of each row, and a warning if the inventory is incomplete."""
+    """An inventory, its rows, the searchable text of each, and a warning if the inventory is incomplete."""
 
     inventory: Inventory
+    rows: Sequence[Endpoint]
     row_texts: list[str]
     warning: str = ""
 
@@ -177,6 +178,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> PodListing:
         from ko_tui.backend.access.cluster.inventory import describe_incomplete  # after the first paint
+        from ko_tui.backend.model.vms.endpoints import with_guests
 
         is_first = self.inventory is None
         rows_to_show = FIRST_ROWS
@@ -190,7 +192,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
         inventory = session.inventory(refresh=fresh, cancel=cancel, on_progress=report)
         warning = describe_incomplete(inventory) if inventory.problems or not inventory.complete else ""
-        return PodListing(inventory, haystack_of(inventory.endpoints, self.table.all_columns), warning)
+        rows = with_guests(session, inventory.endpoints)
+        return PodListing(inventory, rows, haystack_of(rows, self.table.all_columns), warning)
 
     def show_progress(self, progress: int | list[Endpoint]) -> None:
         """Show the number of rows so far, or the first rows of the first listing."""
@@ -208,7 +211,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def show_result(self, result: PodListing) -> None:
         is_first = self.inventory is None
         inventory = self.inventory = result.inventory
-        self.table.show(inventory.endpoints, result.row_texts)
+        self.table.show(result.rows, result.row_texts)
         if is_first:
             self._select_initial_rows()
         self._update_completions()

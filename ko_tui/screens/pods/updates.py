@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
 from textual.message import Message
 
 from ko_tui.errors import KoError
@@ -16,6 +17,7 @@ from ko_tui.screens.frame.tasks import cancel_in_background, new_cancel
 from ko_tui.util.clock import now
 
 if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.backend.access.cluster.inventory import Inventory
     from ko_tui.backend.access.cluster.inventory_updates import InventoryEvent
@@ -67,7 +69,7 @@ class InventoryUpdates:
             for event in session.follow(inventory, cancel=cancel):
                 if cancel.cancelled:
                     return
-                self._screen.post_message(InventoryChanged(cancel, event))
+                self._screen.post_message(InventoryChanged(cancel, _with_guests(session, event)))
 
         threading.Thread(target=post_events, name="follow", daemon=True).start()
 
@@ -118,3 +120,12 @@ class InventoryUpdates:
         if kind == "pods":
             self.live = False
         self._screen.notices.warn(tr("No live updates for {kind}: {unwatched}", kind=kind, unwatched=reason))
+
+
+def _with_guests(session: Cluster, event: InventoryEvent) -> InventoryEvent:
+    from ko_tui.backend.access.cluster.question import question  # after the first paint
+    from ko_tui.backend.model.vms.endpoints import with_guests
+
+    with question():
+        objects = {key: tuple(with_guests(session, rows)) for key, rows in event.objects.items()}
+    return replace(event, objects=objects)

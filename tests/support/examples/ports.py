@@ -9,8 +9,9 @@ from typing import Any
 from ko_tui.backend.access.source import ExecResult
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.ports import binding, inside, interface, migration, rows
+from ko_tui.backend.network.ports.records import RecordsDiffer
 from tests.support.changed_rows import ChangedCluster
-from tests.support.problem_examples import Example
+from tests.support.problem_examples import Example, patched
 
 NODE = "kube-ovn-worker2"
 OTHER = "kube-ovn-control-plane"
@@ -200,6 +201,10 @@ EXAMPLES = [
         _fail_mount,
         "default/server default/web-1 tcp 8080",
         "default/web-1",
+    ),
+    *(
+        Example(RecordsDiffer, key, patched("IP", port, spec={"macAddress": "02:00:00:00:00:77"}))
+        for key, port, _ in (_POD, _NODE)
     ),
     Example(migration.OnTwoNodes, "default/web-1", _request_two_nodes, pod="default/web-1"),
     Example(migration.Migrating, "default/web-1", partial(_request_two_nodes, migrationState={})),

@@ -8,7 +8,8 @@ from functools import partial
 from typing import Any
 
 from ko_tui.backend.network.ports import guest_problems as problems
-from ko_tui.backend.network.ports.migration import TargetNotRequested
+from ko_tui.backend.network.ports import launchers, migration
+from ko_tui.backend.network.subnets.ip_objects import IpOfDeletedVm
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.ports import NODE, OTHER
 from tests.support.problem_examples import ESTABLISHED, Example
@@ -19,6 +20,8 @@ ATTACHED = "default/multi-peer"
 SECOND_NIC = f"{ATTACHED}@net1.default.ovn"
 BRIDGE: dict[str, Any] = {"bridge": {}}
 TAP = {"binding": {"name": "managedtap"}}
+AGENT = {"infoSource": "domain, guest-agent"}
+PORT = "web-1.default"
 TARGET = "default/target"
 OTHER_MAC = "02:00:00:00:00:77"
 
@@ -45,7 +48,8 @@ def make_vm(
     }
     state = {"phase": "Running", "interfaces": [{"name": "nic1", **(status or {})}]}
     cluster.add_object(
-        "VirtualMachine", {"metadata": {"namespace": namespace, "name": name}, "spec": spec, "status": state}
+        "VirtualMachine",
+        {"metadata": ESTABLISHED | {"namespace": namespace, "name": name}, "spec": spec, "status": state},
     )
 
 
@@ -81,7 +85,72 @@ def add_target(cluster: ChangedCluster, hosts: str = NODE, phase: str = "Pending
     cluster.set_south("Port_Binding", 'logical_port="web-1.default"', options=["map", options])
 
 
+def define(cluster: ChangedCluster, **annotations: str) -> None:
+    """Add the VirtualMachine, with annotations of Kube-OVN in its template."""
+    template = {"annotations": {f"ovn.kubernetes.io/{name}": value for name, value in annotations.items()}}
+    metadata = ESTABLISHED | {"namespace": "default", "name": "web-1"}
+    cluster.add_object("VmDefinition", {"metadata": metadata, "spec": {"template": {"metadata": template}}})
+
+
+def stop(cluster: ChangedCluster) -> None:
+    define(cluster)
+    cluster.delete_object("Pod", PLAIN)
+    cluster.patch_object("IP", PORT, metadata=ESTABLISHED, spec={"podType": "VirtualMachine"})
+
+
+def _stop_pinned(cluster: ChangedCluster) -> None:
+    stop(cluster)
+    options = ["map", [["requested-chassis", NODE]]]
+    cluster.set_south("Port_Binding", f'logical_port="{PORT}"', options=options, chassis=["set", []])
+
+
+def _delete(cluster: ChangedCluster) -> None:
+    make_vm(cluster, ATTACHED)
+    stop(cluster)
+    cluster.delete_object("VmDefinition", PLAIN)
+
+
+def _pause(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    cluster.patch_object(
+        "VirtualMachine", PLAIN, status={"conditions": [{"type": "Paused", "status": "True"}]}
+    )
+
+
+def _request_address(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    define(cluster, ip_address="10.16.0.99")
+
+
+def _add_other_target(cluster: ChangedCluster) -> None:
+    add_target(cluster, f"{NODE},{OTHER}")
+    cluster.patch_object(
+        "Pod", TARGET, metadata={"annotations": {"ovn.kubernetes.io/mac_address": OTHER_MAC}}
+    )
+
+
+def _add_stale_rule(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    rule = {"metadata": {"name": "old"}, "spec": {"ipName": PORT}, "status": {"v4Ip": "10.9.0.2"}}
+    cluster.add_object("OvnFip", rule)
+
+
+def _add_vip(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    cluster.insert_south("Port_Binding", logical_port="shared", type="virtual")
+    cluster.add_object("Vip", {"metadata": {"name": "shared"}, "spec": {"subnet": "ovn-default"}})
+    cluster.patch_object("Pod", PLAIN, metadata={"annotations": {"ovn.kubernetes.io/aaps": "shared"}})
+
+
 _FAULTS = (
+    (problems.NotRunning, PLAIN, _pause),
+    (problems.NoLease, PLAIN, partial(make_vm, status=AGENT)),
+    (launchers.NotPlugged, PLAIN, partial(make_vm, network="net1")),
+    (launchers.NotApplied, PLAIN, _request_address),
+    (launchers.StaleNatRule, PLAIN, _add_stale_rule),
+    (launchers.UnusableVip, PLAIN, _add_vip),
+    (migration.Unpinned, PLAIN, partial(add_target, hosts="")),
+    (migration.PodsDiffer, PLAIN, _add_other_target),
     (problems.LinkDown, PLAIN, partial(make_vm, interface=BRIDGE | {"state": "down"})),
     (problems.OtherMac, PLAIN, partial(make_vm, status={"mac": OTHER_MAC})),
     (
@@ -108,4 +177,10 @@ EXAMPLES = [
     )
     for problem, nic, change in _FAULTS
 ]
-EXAMPLES.append(Example(TargetNotRequested, TARGET, add_target, pod=TARGET))
+EXAMPLES += [
+    Example(migration.TargetNotRequested, TARGET, add_target, pod=TARGET),
+    Example(migration.StillPinned, PORT, _stop_pinned),
+    Example(IpOfDeletedVm, PORT, _delete),
+    Example(launchers.GuestNotChecked, PLAIN, partial(make_vm, interface={"state": "absent"})),
+    Example(launchers.UnknownBinding, PLAIN, partial(make_vm, interface={"binding": {"name": "own"}})),
+]

@@ -141,7 +141,7 @@ def test_an_error_is_over_once_images_are_pulled(fenced: ChangedCluster) -> None
 def test_records_that_disagree_are_side_by_side(model: ChangedCluster) -> None:
     model.patch_object("IP", "server.default", spec={"ipAddress": "10.16.0.77,FD00:10:16:0::B"})
     facts = findings(model, "default/server")["pod.records"].facts
-    assert facts["columns"] == ["IPv4"]
+    assert facts["columns"] == ("IPv4",)
     assert dict(facts["records"]) == {
         **dict.fromkeys(("Pod status", "Annotations", "Port binding", "Interface"), "10.16.0.11"),
         "IP object": "10.16.0.77",

@@ -8,35 +8,38 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path
+from ko_tui.backend.commands.pods.query import Pods
+from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.commands.why.vm import with_guest
-from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.finding import PASSED, Finding, Report
+from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.model.names.lookup import find_source, find_subject
-from ko_tui.backend.model.vms.earlier_macs import _macs_of_port
 from ko_tui.backend.network.ports import guest_problems as problems
+from ko_tui.backend.network.ports.interface import NotUp
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.objects import set_flag
 from tests.support.examples.ports import NODE, OTHER
 from tests.support.examples.vms import (
+    AGENT,
     ATTACHED,
     BRIDGE,
     OTHER_MAC,
     PLAIN,
+    PORT,
     SECOND_NIC,
     TAP,
-    TARGET,
     WITH_DHCP,
     add_target,
     make_vm,
     netplan,
     offer,
+    stop,
 )
 from tests.unit.network.questions import checked, nic_of, problem_types, traced
 
 MASQUERADE: dict[str, Any] = {"masquerade": {}}
-AGENT = {"infoSource": "domain, guest-agent"}
 TWO_ADDRESSES = AGENT | {"ipAddresses": ["10.16.0.13", "10.16.0.99"]}
 STATIC = netplan("addresses: [10.16.0.13/16], gateway4: 10.16.0.1")
 VERSION_1 = (
@@ -122,8 +125,7 @@ def test_guest_uses_the_offered_resolver(cluster: ChangedCluster) -> None:
 
 
 def test_stopped_vm_keeps_its_address_and_port(cluster: ChangedCluster) -> None:
-    cluster.delete_object("Pod", PLAIN)
-    cluster.patch_object("IP", "web-1.default", spec={"podType": "VirtualMachine"})
+    stop(cluster)
     why = Why(f"vm/{PLAIN}").run(cluster.session)
     assert [check.key for check in why.checks] == ["vm.kept_address", "vm.kept_port", "vm.stopped"]
     for text in ("10.16.0.13", f"vm/{PLAIN}"):
@@ -162,14 +164,6 @@ def test_pending_target_counts_as_a_migration(cluster: ChangedCluster) -> None:
     assert [problem.severity for problem in checked(cluster).problems] == ["info"]
 
 
-def test_pods_with_different_macs(cluster: ChangedCluster) -> None:
-    add_target(cluster)
-    cluster.patch_object(
-        "Pod", TARGET, metadata={"annotations": {"ovn.kubernetes.io/mac_address": OTHER_MAC}}
-    )
-    assert "vm.pods_differ" in findings(cluster)
-
-
 def test_definition_differs(cluster: ChangedCluster) -> None:
     make_vm(cluster, status=AGENT)
     macs = {"harvesterhci.io/mac-address": f'{{"nic1": "{OTHER_MAC}"}}'}
@@ -179,11 +173,6 @@ def test_definition_differs(cluster: ChangedCluster) -> None:
     found = findings(cluster)
     assert found["vm.no_lease"].facts["earlier"] == OTHER_MAC
     assert "vm.not_applied" in found
-
-
-def test_history_has_the_mac_of_a_port(cluster: ChangedCluster) -> None:
-    port = nic_of(cluster).endpoint
-    assert set(_macs_of_port(read_database_log(cluster.session, "nb").history, port.lsp)) == {port.mac}
 
 
 def test_missing_options_are_named(cluster: ChangedCluster) -> None:
@@ -242,3 +231,47 @@ def test_migration_flag_is_advised_only_if_off(cluster: ChangedCluster, value: s
     set_flag(cluster, f"--enable-live-migration-optimize={value}")
     advice = findings(cluster)["port.target_not_requested"].next_step
     assert ("--enable-live-migration-optimize" in advice) == (value == "false")
+
+
+def test_earlier_mac_in_the_manifest_of_the_ip_object(cluster: ChangedCluster) -> None:
+    make_vm(cluster, status=AGENT)
+    manifest = f'{{"spec": {{"macAddress": "{OTHER_MAC}"}}}}'
+    cluster.patch_object("IP", PORT, metadata={"annotations": {LAST_APPLIED: manifest}})
+    assert problem_types(cluster) == [problems.NoLeaseWithNewMac]
+
+
+def test_earlier_address_in_the_history(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    addresses = {"ovn.kubernetes.io/ip_address": "10.16.0.99,fd00:10:16::d"}
+    cluster.patch_object("Pod", PLAIN, metadata={"annotations": addresses})
+    assert findings(cluster)["vm.address_changed"].facts["earlier"] == ["10.16.0.13"]
+
+
+def test_no_record_of_a_change_gets_no_tick(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    checks = Why(f"vm/{PLAIN}").run(cluster.session).checks
+    (row,) = (check for check in checks if check.key.startswith("vm.address_"))
+    assert row.severity == "skipped"
+    assert PORT in row.evidence  # the IP object is newer than the VM
+
+
+def test_ipv6_fault_of_a_dual_stack_guest_is_a_problem(cluster: ChangedCluster) -> None:
+    make_vm(cluster, networkData=netplan("dhcp4: true, addresses: ['fd00:10:16::99/112']"))
+    assert problem_types(cluster) == [problems.OtherAddress]
+
+
+def test_stopped_vm_is_not_reported(cluster: ChangedCluster) -> None:
+    stop(cluster)
+    assert not any(each.key.startswith(("vm.", "ip.")) for each in Status().run(cluster.session).findings)
+
+
+def test_row_shows_that_the_guest_is_not_read(cluster: ChangedCluster) -> None:
+    make_vm(cluster)
+    (row,) = Pods(f"~^{PLAIN}$").run(cluster.session).pods
+    assert row.check == "network.guest_skipped"
+
+
+def test_only_a_vm_counts_as_migrating(cluster: ChangedCluster) -> None:
+    options = ["map", [["requested-chassis", f"{NODE},{OTHER}"]]]
+    cluster.set_south("Port_Binding", f'logical_port="{PORT}"', options=options, up=False)
+    assert problem_types(cluster) == [NotUp]

@@ -92,6 +92,11 @@ class Endpoint(Struct, frozen=True):
         return f"{self.namespace}/{self.name}"
 
     @property
+    def vm_key(self) -> str:
+        """``namespace/name`` of its VM."""
+        return f"{self.namespace}/{self.vm}"
+
+    @property
     def short_name(self) -> str:
         """The name in lists: that of a VM instead of its pod, and only the first part of a NIC's provider."""
         if self.kind == "attachment":

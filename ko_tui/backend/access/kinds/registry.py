@@ -34,7 +34,7 @@ from ko_tui.backend.access.kinds.services import (
     SwitchLBRule,
 )
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet, Vlan
-from ko_tui.backend.access.kinds.vms import VirtualMachine
+from ko_tui.backend.access.kinds.vms import VirtualMachine, VmDefinition
 from ko_tui.backend.access.kinds.vpcs import BgpConf, EvpnConf, Vpc, VpcDns, VpcEgressGateway
 from ko_tui.backend.access.kinds.workloads import DaemonSet, Deployment, StatefulSet, Workload
 
@@ -78,6 +78,7 @@ _REGISTERED: Sequence[type[TypedObject]] = (
     Deployment,
     StatefulSet,
     DaemonSet,
+    VmDefinition,
 )
 
 

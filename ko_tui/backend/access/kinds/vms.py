@@ -129,6 +129,15 @@ class VirtualMachine(TypedObject, frozen=True):
     spec: VirtualMachineSpec = VirtualMachineSpec()
     status: VirtualMachineStatus = VirtualMachineStatus()
 
+    @property
+    def state(self) -> tuple[str, str]:
+        """Its phase or "Paused", and KubeVirt's message about that."""
+        paused = self.condition("Paused")
+        if paused and paused.is_true:
+            return "Paused", paused.message
+        synchronized = self.condition("Synchronized")
+        return self.status.phase, synchronized.message if synchronized else ""
+
 
 class TemplateMetadata(Part, frozen=True):
     annotations: dict[str, str] = {}
@@ -148,9 +157,10 @@ class VmDefinitionStatus(Part, frozen=True):
 
 
 class VmDefinition(TypedObject, frozen=True):
-    """KubeVirt's kind VirtualMachine, which also exists while the VM is stopped. It is read only by name."""
+    """KubeVirt's kind VirtualMachine, which also exists while the VM is stopped."""
 
     resource = VMS
+    is_on_demand = True
 
     spec: VmDefinitionSpec = VmDefinitionSpec()
     status: VmDefinitionStatus = VmDefinitionStatus()

@@ -38,6 +38,7 @@ from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.nodes.foreign_flows import NodeDrops
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.references import Referrer
+from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.network.row_checks import pod_subjects, subject_of
 from ko_tui.backend.network.subjects import service_subjects
@@ -113,6 +114,8 @@ class FewEndpoints:
                 yield from service_subjects(end.title)
             elif end.kind != "node":
                 yield from (Referrer.named(Pod, end.pod_key), ReportedAddress.named(Pod, end.pod_key))
+            if end.vm:
+                yield Launcher.named(Pod, end.pod_key)
         nics = (nic for end in self._selected if end.kind != "service" for nic in (end, *end.attached))
         yield from pod_subjects(model, list(dict.fromkeys(nics)))
 

@@ -32,6 +32,7 @@ from ko_tui.backend.network.gateways.routes import LogicalRouter
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.i18n import english, tr
@@ -124,7 +125,9 @@ def _unread(source: str, reason: str) -> Finding:
 def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
     if isinstance(subject, Port | NodeSubject):
         return error.is_error or error.source != "Pod"  # a role may be limited to some namespaces
-    return error.is_error and (subject is None or isinstance(subject, SubnetGateway | LogicalRouter))
+    return error.is_error and (
+        subject is None or isinstance(subject, SubnetGateway | LogicalRouter | Launcher)
+    )
 
 
 class EndpointTraces(Struct, frozen=True, dict=True):
@@ -244,6 +247,8 @@ def port_coverage(endpoint: Endpoint, checks: EndpointChecks) -> Finding:
         return RowState.UNRECORDED.finding()
     if endpoint.node in checks.unqueried_nodes:
         return RowState.NODE_UNQUERIED.finding()
+    if endpoint.vm:
+        return RowState.GUEST_SKIPPED.finding()
     is_skipped = (
         not checks.is_saved and has_own_netns(endpoint) and endpoint.pod_key not in checks.entered_pods
     )

@@ -27,6 +27,7 @@ class RowState(Enum):
     WELL = "network.well", "ok", N_("OK")
     NODE_UNQUERIED = "network.node_unqueried", "skipped", N_("port is bound; its node was not checked")
     INSIDE_SKIPPED = "network.inside_skipped", "skipped", N_("port is up; not checked inside the pod")
+    GUEST_SKIPPED = "network.guest_skipped", "skipped", N_("port is up; not checked inside the guest")
     CHECKING = "network.checking", "ok", N_("checking connections")
     UNTRACED = "network.untraced", "unknown", N_("port is up; connections not checked")
     UNRECORDED = "network.unrecorded", "ok", N_("port is bound; its node was not recorded")

@@ -62,7 +62,6 @@ from ko_tui.backend.access.source import (
     NETWORK_POLICIES,
     PODS,
     SERVICES,
-    VMS,
     Cancel,
     ExecResult,
     JsonObject,
@@ -110,7 +109,7 @@ from ko_tui.util.regex import regex
 
 PARALLEL = 6  # requests to the cluster
 MAX_NODES = 20  # whose Open vSwitch is saved; each takes about ten execs, one of which prints all its flows
-SAVED_KINDS = (*(kind.resource for kind in KINDS.values()), EVENTS, LEASES, VMS)
+SAVED_KINDS = (*(kind.resource for kind in KINDS.values()), EVENTS, LEASES)
 DATABASES: tuple[DatabaseName, ...] = ("sb", "nb")
 # The calls that people try first on a node, as they are typed after "ko-tui".
 _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (

@@ -8,24 +8,33 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS
-from ko_tui.backend.commands.why.vm_lifecycle import lifecycle_findings, stale_nat_rules
-from ko_tui.backend.commands.why.vm_notes import guest_notes, template_notes
+from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS, Pod
+from ko_tui.backend.access.kinds.vms import VirtualMachine
+from ko_tui.backend.commands.why.vm_lifecycle import address_history, lifecycle_findings
+from ko_tui.backend.commands.why.vm_notes import guest_notes
+from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import findings_of
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
-from ko_tui.backend.model.findings import finding_of, noting_unread
+from ko_tui.backend.model.findings import add_unread, finding_of, noting_unread, pod_finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.vms.earlier_macs import earlier_mac
 from ko_tui.backend.model.vms.guest import Guest, GuestNic, read_guest, reported_addresses
 from ko_tui.backend.model.vms.launcher_offers import attachment_key, cni_config
 from ko_tui.backend.model.vms.settings import Origin, Settings
 from ko_tui.backend.model.vms.stopped import StoppedVm, is_deleted
 from ko_tui.backend.network.ports.guest import NicCheck, link_mtu
-from ko_tui.backend.network.ports.guest_problems import ALL_DHCP_SERVERS, NoDns, NoIpv6Address
-from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.network.ports.guest_problems import (
+    ALL_DHCP_SERVERS,
+    ExtraAddress,
+    NoIpv6Address,
+    NotRunning,
+)
+from ko_tui.backend.network.ports.launchers import GuestNotChecked, Launcher, stale_nat_rules, unmet_requests
+from ko_tui.backend.network.ports.migration import check_released
+from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.i18n import N_, join, tr
@@ -42,23 +51,27 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
     if not nic.vm or nic.phase != "Running" or cluster.is_past:
         return report
     model = current_model(cluster)
-    own = [*findings_of(_lifecycle_findings, model, nic), *findings_of(_guest_findings, model, nic)]
-    of_pod = [check for check in report.checks if not _is_other_pod_ip(nic, check)]
-    if any(check.key == "vm.no_lease" and check.facts["port"] == nic.lsp for check in own):
-        of_pod = [check for check in of_pod if check.key != "pod.traced"]  # from an address that it lacks
-    titles = {check.title for check in of_pod if check.severity not in PASSED}
-    own = [check for check in own if check.title not in titles]
-    checks = [_for_guest(check, of_pod) for check in (*of_pod, *own)]
-    checks.sort(key=lambda check: (check.severity not in PASSED, check.severity is Severity.INFO))
+    parts = (_lifecycle_findings, _guest_findings, _problem_findings)
+    own = [finding for part in parts for finding in findings_of(part, model, nic)]
+    titles = {check.title for check in own if check.severity not in PASSED}
+    of_pod = [
+        check for check in report.checks if check.title not in titles and not _is_other_pod_ip(nic, check)
+    ]
+    checks = [_for_guest(check, own) for check in (*of_pod, *own)]
+    checks.sort(
+        key=lambda check: (
+            check.severity not in PASSED,
+            check.severity is Severity.INFO,
+            check.key.startswith("connection."),
+        )
+    )
     title = report.title.replace(nic.key, _name(nic)) if nic.is_primary else report.title
     return Report(_headline(nic, checks, own) or title, checks)
 
 
 def _headline(nic: Endpoint, checks: Sequence[Finding], own: Sequence[Finding]) -> str:
     """Return the verdict on a VM; "" if that on its pod stands."""
-    worst = min(
-        checks, key=lambda each: (RANK[each.severity], each.key == _IPV4_ONLY, each.key == "pod.unverified")
-    )
+    worst = min(checks, key=lambda each: (RANK[each.severity], each.key == _IPV4_ONLY, _is_symptom(each)))
     if worst.severity in PASSED or not (worst.key.startswith("vm.") or worst in own):
         return ""
     if worst.key == _IPV4_ONLY:
@@ -71,6 +84,28 @@ def _headline(nic: Endpoint, checks: Sequence[Finding], own: Sequence[Finding]) 
     if worst.severity is Severity.INFO:
         return join(" ", (tr("{name} is set up.", name=_name(nic)), sentence))
     return sentence
+
+
+def _is_symptom(finding: Finding) -> bool:
+    return finding.key == "pod.unverified" or finding.key.startswith("connection.")
+
+
+def _problem_findings(model: Model, nic: Endpoint) -> list[Finding]:
+    """Return the problems of a VM, even if a step of its pod has failed."""
+    ports = map(Nic.of, filter(needs_port, (nic, *nic.attached)))
+    launcher = Launcher.named(Pod, nic.pod_key)
+    result = check_subjects(model, [*ports, launcher])
+    findings = []
+    for problem in (problem for problem in result.problems if problem.key.startswith("vm.")):
+        finding = pod_finding(problem, model.namespace)
+        if isinstance(problem, GuestNotChecked):  # these two are only notes for the cluster
+            finding = replace(finding, severity=Severity.UNKNOWN)
+        elif isinstance(problem, NotRunning):
+            finding = replace(finding, severity=Severity.CRITICAL)
+        findings.append(finding)
+    for error in result.unread.get(launcher, ()):
+        add_unread(findings, error)
+    return findings
 
 
 def _lifecycle_findings(model: Model, nic: Endpoint) -> list[Finding]:
@@ -104,11 +139,10 @@ def _guest_findings(model: Model, port: Endpoint) -> list[Finding]:
     with noting_unread(findings, "VirtualMachine"):
         guest = read_guest(model, port)
         if guest is None:
-            title = tr("The guest of {name} was not checked", name=_name(port))
-            why = tr("its VirtualMachineInstance is not available, or lists no networks")
-            return [Finding(Severity.UNKNOWN, "vm.unread", title, why)]
+            return []
         for nic in guest.nics:
             findings += _nic_findings(model, guest, nic)
+        findings.append(address_history(model, guest))
         findings += guest_notes(model, guest)
     return findings
 
@@ -116,12 +150,11 @@ def _guest_findings(model: Model, port: Endpoint) -> list[Finding]:
 def _nic_findings(model: Model, guest: Guest, nic: GuestNic) -> Iterator[Finding]:
     port = nic.port
     if port is None:
-        yield _without_port(model, guest, nic)
+        if not cni_config(model, guest.pod, nic.network):
+            yield _other_network(guest, nic)
         return
     facts = {"interface": nic.name, "binding": nic.interface.binding_name or "?", "subnet": port.switch}
     if not nic.offers:
-        title = tr("NIC {interface} was not checked: its binding {binding} is not known", **facts)
-        yield Finding(Severity.UNKNOWN, "vm.binding", title, facts=facts)
         return
     details = [tr("{binding} binding, subnet {subnet}", **facts), nic.mac]
     if nic.interface.dhcp_options:
@@ -133,34 +166,23 @@ def _nic_findings(model: Model, guest: Guest, nic: GuestNic) -> Iterator[Finding
         else:
             yield _settings_step(nic, settings)
     if not nic.is_down:
-        yield from _lease_findings(model, guest, nic, port)
-        yield from _further_addresses(model, NicCheck(model, Nic.of(port), guest, nic), nic.settings[1:])
+        yield from _dhcp_trace(model, guest, nic, port)
+        yield from _further_addresses(model, NicCheck(model, Nic.of(port), guest, nic), nic.settings)
 
 
 def _nic_title(nic: GuestNic) -> str:
     return tr("Guest NIC {name}", name=nic.name)
 
 
-def _without_port(model: Model, guest: Guest, nic: GuestNic) -> Finding:
+def _other_network(guest: Guest, nic: GuestNic) -> Finding:
     facts = {
         "interface": nic.name,
         "network": attachment_key(guest.pod, nic.network) or "pod",
         "vm": guest.vm.key,
     }
-    if not cni_config(model, guest.pod, nic.network):
-        title = tr("NIC {interface} was not checked: it has no port in OVN", **facts)
-        severity = Severity.INFO if guest.primary else Severity.UNKNOWN
-        return Finding(severity, "vm.other_network", title, facts["network"], facts=facts)
-    return Finding(
-        Severity.WARNING,
-        "vm.not_plugged",
-        tr("NIC {interface} of VM {vm} is not plugged into its pod", **facts),
-        tr("the pod has no address from Kube-OVN for the network {network}", **facts),
-        next_step=tr(
-            "A NIC that was added to a running VM needs a migration, or Multus' dynamic networks controller."
-        ),
-        facts=facts,
-    )
+    title = tr("NIC {interface} was not checked: it has no port in OVN", **facts)
+    severity = Severity.INFO if guest.primary else Severity.UNKNOWN
+    return Finding(severity, "vm.other_network", title, facts["network"], facts=facts)
 
 
 def _settings_step(nic: GuestNic, settings: Settings) -> Finding:
@@ -201,13 +223,11 @@ def _values(settings: Settings) -> Iterator[str]:
     yield f"MTU {settings.mtu}" if settings.mtu else tr("MTU of the pod's interface")
 
 
-def _lease_findings(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -> Iterator[Finding]:
-    """Yield why a guest does not have the address that it is offered."""
+def _dhcp_trace(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -> Iterator[Finding]:
+    """Yield the result of a trace of a DHCP request, if OVN should respond to it but does not."""
     settings = nic.settings[0]
     family = settings.family
     facts = {"interface": nic.name, "vm": guest.vm.key}
-    lacks_address = nic.status.is_from_agent and not reported_addresses([nic.status], family)
-    lacks_address &= port.ip(family) not in reported_addresses(guest.vm.status.interfaces, family)
     if settings.origin is Origin.OVN:
         source = f"{port.pod_key}@{port.provider}"
         request = TraceRequest(
@@ -225,69 +245,38 @@ def _lease_findings(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -
             why = next(finding.title for finding in diagnosis.findings if finding.verdict)
             severity = Severity.WARNING if diagnosis.verdict is Verdict.DROPPED else Severity.UNKNOWN
             yield Finding(severity, "vm.no_reply", title, why, next_step=advice)
-            return
-    if lacks_address and (settings.addresses or not settings.is_read):
-        yield _no_lease(model, guest, nic, port)
 
 
-def _no_lease(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -> Finding:
-    facts = {"interface": nic.name, "vm": guest.vm.key, "port": port.lsp, "mac": nic.mac or port.mac}
-    title = tr("The guest agent of VM {vm} reports no address on NIC {interface}", **facts)
-    why = tr("it should get one from {origin}", origin=tr(nic.settings[0].origin.value))
-    advice = tr(
-        "Check that the guest configures the NIC with the MAC address {mac}. Settings that match an earlier MAC "
-        "address, as in netplan, no longer apply.",
-        **facts,
-    )
-    if earlier := earlier_mac(model, nic, port):
-        facts["earlier"], facts["source"] = earlier
-        title = tr(
-            "The MAC address of NIC {interface} of VM {vm} has changed, and the NIC has no IP address",
-            **facts,
-        )
-        why = tr("now {mac}; {earlier} in {source}", **facts)
-    elif nic is not guest.nics[0]:
-        advice = tr(
-            "Check in the guest that this NIC is up and configured. Many images configure only the first."
-        )
-    return Finding(Severity.WARNING, "vm.no_lease", title, why, next_step=advice, facts=facts)
-
-
-def _further_addresses(model: Model, check: NicCheck, others: Sequence[Settings]) -> Iterator[Finding]:
-    """Yield an extra IPv4 address, and the IPv6 problems of a dual-stack NIC. It need not be offered IPv6."""
-    if extra := check.extra_address():
+def _further_addresses(model: Model, check: NicCheck, offers: Sequence[Settings]) -> Iterator[Finding]:
+    """Yield the notes that a NIC has an extra IPv4 address, or is dual-stack but is not offered IPv6."""
+    first, *others = offers
+    if (extra := check.extra_address()) and not any(
+        isinstance(each, ExtraAddress) for each in check.ip(first)
+    ):
         yield replace(finding_of(extra, model.namespace), severity=Severity.INFO)
     for problem in (problem for settings in others for problem in check.ip(settings)):
-        finding = finding_of(problem, model.namespace)
         if isinstance(problem, NoIpv6Address):
-            yield replace(finding, severity=Severity.INFO, key=_IPV4_ONLY)
-        elif not isinstance(problem, NoDns):
-            yield finding
+            yield replace(finding_of(problem, model.namespace), severity=Severity.INFO, key=_IPV4_ONLY)
 
 
 def _kept_port(model: Model, name: str, facts: dict[str, str]) -> Iterator[Finding]:
-    """kube-ovn-controller removes requested-chassis when the pod of a VM is deleted (pkg/controller/pod.go)."""
-    port = binding(model, name)
-    if port is None:
-        return
-    yield Finding(Severity.OK, "vm.kept_port", tr("Logical switch port"), name, facts=facts)
-    if port.hosts:
-        title = tr("Port {port} is still pinned to {hosts}", port=name, hosts=", ".join(port.hosts))
-        yield Finding(
-            Severity.WARNING, "vm.pinned", title, "requested-chassis", tr("No other node can bind it.")
-        )
+    if binding(model, name):
+        yield Finding(Severity.OK, "vm.kept_port", tr("Logical switch port"), name, facts=facts)
+    for problem in check_released(model, Port.named(name)):
+        yield finding_of(problem, model.namespace)
 
 
 def explain_stopped(cluster: Cluster, vm: StoppedVm) -> Report:
     """Return the addresses and ports that a VM without a pod keeps."""
+    model = current_model(cluster)
     steps: list[Finding] = []
     for ip in vm.ips:
         facts = {"address": ", ".join((*ip.addresses, *ip.macs)), "subnet": ip.subnet, "port": ip.name}
         text = tr("{address} in subnet {subnet}", **facts)
-        steps.append(Finding(Severity.OK, "vm.kept_address", tr("Address kept"), text, facts=facts))
+        steps.append(Finding(Severity.OK, "vm.kept_address", tr("Address reserved"), text, facts=facts))
         with noting_unread(steps):
-            steps += _kept_port(current_model(cluster), ip.name, facts)
-    if is_deleted(cluster, vm):
+            steps += _kept_port(model, ip.name, facts)
+    if is_deleted(model, vm.key):
         title = tr("VM {vm} does not exist, but its IP objects remain", vm=vm.key)
         names = ", ".join(ip.name for ip in vm.ips)
         steps.append(
@@ -302,8 +291,9 @@ def explain_stopped(cluster: Cluster, vm: StoppedVm) -> Report:
         name=vm.name,
     )
     steps.append(Finding(Severity.WARNING, "vm.stopped", title, state, tr("It has no pod."), advice))
+    subject = ObjectSubject.named(VirtualMachine, vm.key)
+    problems = list(unmet_requests(subject, vm.definition, vm.ports)) if vm.definition else []
     with noting_unread(steps):
-        steps += stale_nat_rules(current_model(cluster), vm.ports)
-    if vm.definition:
-        steps += template_notes(vm.definition, vm.ports)
+        problems += stale_nat_rules(model, subject, vm.key, vm.ports)
+    steps += (finding_of(problem, model.namespace) for problem in problems)
     return Report(tr("{text}.", text=title), steps)

@@ -13,11 +13,18 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod
 from ko_tui.backend.access.kinds.attachments import parse_attachments
+from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.pods import DEFAULT_NETWORK_ANNOTATION, GUEST_DNS, Pod
-from ko_tui.backend.access.kinds.vms import InterfaceStatus, VirtualMachine, VmInterface, VmNetwork
+from ko_tui.backend.access.kinds.vms import (
+    InterfaceStatus,
+    VirtualMachine,
+    VmDefinition,
+    VmInterface,
+    VmNetwork,
+)
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import ForbiddenError
-from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.model.vms.cloud_init import Device, configured_devices
 from ko_tui.backend.model.vms.launcher_offers import attachment_key, copied_offer, masquerade_offer
@@ -27,6 +34,7 @@ from ko_tui.ovn.addresses import in_family, in_networks, split_addresses
 
 _LAYER_2_BINDINGS = ("bridge", "managedtap", "l2bridge", "sriov")  # plugins are known by their usual names
 _LINK_LOCAL = "169.254.0.0/16,fe80::/10"
+_PODS_OF_VM = Index("Pod", lambda pod: [((pod.namespace, pod.vm), pod.key)] if pod.vm else ())
 
 
 class GuestNic(Struct, frozen=True):
@@ -83,6 +91,11 @@ class Guest(Struct, frozen=True):
     devices: Sequence[Device] | None
 
     @property
+    def is_in_pod(self) -> bool:
+        """Whether it runs in this pod, and not in the other one of a migration."""
+        return self.vm.status.node_name in ("", self.pod.node)
+
+    @property
     def primary(self) -> GuestNic | None:
         """The first NIC in OVN with a default route; else the first that is up."""
         return min(
@@ -125,13 +138,8 @@ def read_guest(model: Model, nic: Endpoint) -> Guest | None:
     """Return the guest in the pod of a NIC; None if none runs there, or it is not available. Raises UnreadError."""
     if not nic.vm or nic.phase != "Running" or model.cluster.is_past:
         return None
-    try:
-        vm = model.object(VirtualMachine, f"{nic.namespace}/{nic.vm}")
-    except UnreadError as error:
-        if error.is_not_saved or isinstance(error.cause, ForbiddenError):
-            return None  # reading KubeVirt's objects is optional
-        raise
-    pod = model.object(Pod, nic.pod_key)
+    vm = _kubevirt_object(model, VirtualMachine, nic.vm_key)
+    pod = model.object(Pod, nic.pod_key) if vm else None
     if vm is None or pod is None or not vm.spec.nics:
         return None
     nics = [_read_nic(model, vm, pod, *pair) for pair in vm.spec.nics]
@@ -140,10 +148,37 @@ def read_guest(model: Model, nic: Endpoint) -> Guest | None:
     return Guest(vm, pod, nics, devices)
 
 
+def vm_definition(model: Model, namespace: str, name: str) -> VmDefinition | None:
+    """Return the VirtualMachine object; None if it is not available. Raises UnreadError."""
+    return _kubevirt_object(model, VmDefinition, f"{namespace}/{name}")
+
+
+def _kubevirt_object(model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
+    try:
+        return model.object(kind, key)
+    except UnreadError as error:
+        if error.is_not_saved or isinstance(error.cause, ForbiddenError):
+            return None  # reading KubeVirt's objects is optional
+        raise
+
+
+def launchers(model: Model, namespace: str, vm: str) -> list[Pod]:
+    """Return the pods of a VM, including those that have ended. Raises UnreadError."""
+    if model.has_all(Pod.kind):
+        pods = [model.object(Pod, key) for key in sorted(model.lookup(_PODS_OF_VM, (namespace, vm)))]
+    else:
+        pods = [pod for pod in model.objects(Pod, namespace) if pod.vm == vm]
+    return [pod for pod in pods if pod and pod.labels.get("kubevirt.io") == "virt-launcher"]
+
+
 def other_launchers(model: Model, nic: Endpoint) -> list[Pod]:
-    """Return the other pods of a NIC's VM, including those that have ended. Raises UnreadError."""
-    pods = (pod for pod in model.objects(Pod, nic.namespace) if pod.vm == nic.vm and pod.name != nic.name)
-    return [pod for pod in pods if pod.labels.get("kubevirt.io") == "virt-launcher"]
+    """Return the :func:`launchers` of a NIC's VM, without its own pod."""
+    return [pod for pod in launchers(model, nic.namespace, nic.vm) if pod.name != nic.name]
+
+
+def allocated_ports(pod: Pod) -> list[Endpoint]:
+    """Return the NICs of a pod that kube-ovn-controller has set up."""
+    return [nic for nic in nics_of_pod(pod) if nic.lsp and nic.mac]
 
 
 def reported_addresses(interfaces: Iterable[InterfaceStatus], family: int) -> tuple[str, ...]:
@@ -157,7 +192,7 @@ def _read_nic(
     model: Model, vm: VirtualMachine, pod: Pod, interface: VmInterface, network: VmNetwork
 ) -> GuestNic:
     status = next((each for each in vm.status.interfaces if each.name == interface.name), InterfaceStatus())
-    ports = {nic.provider: nic for nic in nics_of_pod(pod) if nic.lsp and nic.mac}
+    ports = {nic.provider: nic for nic in allocated_ports(pod)}
     port = next((ports[provider] for provider in _providers(vm, pod, network) if provider in ports), None)
     nic = GuestNic(interface, network, status, port)
     if port is None or not (nic.is_layer_2 or nic.binding in ("masquerade", "passt")):

@@ -9,13 +9,14 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.kinds.vms import VmDefinition
+from ko_tui.backend.access.kinds.vms import VirtualMachine, VmDefinition
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
-from ko_tui.backend.access.source import VMIS, VMS, ForbiddenError, NotFoundError, NotInSnapshotError
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.syntax import VM_KINDS, ResourceName, parse_resource
 from ko_tui.backend.model.unread import read_or
-from ko_tui.errors import ClusterError
+from ko_tui.backend.model.vms.guest import vm_definition
 
 
 class StoppedVm(NamedTuple):
@@ -47,26 +48,13 @@ class StoppedVm(NamedTuple):
         ]
 
 
-def vm_definition(cluster: Cluster, namespace: str, name: str) -> VmDefinition | None:
-    """Return the VirtualMachine object; None if it is not available. Raises ClusterError."""
-    try:
-        return VmDefinition(cluster.source.get(VMS, namespace, name))
-    except (NotFoundError, ForbiddenError, NotInSnapshotError):
-        return None
-
-
-def is_deleted(cluster: Cluster, vm: StoppedVm) -> bool:
-    """Return whether a live cluster certainly has neither the definition nor an instance of a VM."""
-    if vm.definition or not cluster.live:
+def is_deleted(model: Model, vm: str) -> bool:
+    """Return whether ``NAMESPACE/NAME`` certainly has neither a definition nor an instance."""
+    kinds = VmDefinition, VirtualMachine
+    if any(read_or(True, model.object, kind, vm) for kind in kinds):
         return False
-    for resource in (VMS, VMIS):
-        try:
-            cluster.source.get(resource, vm.namespace, vm.name)
-        except ClusterError as error:
-            if isinstance(error, NotFoundError):
-                continue
-        return False
-    return True
+    # A snapshot may have only some objects of a kind, which then cannot be listed.
+    return model.cluster.live or all(read_or(None, model.objects, kind) is not None for kind in kinds)
 
 
 def find_stopped_vm(cluster: Cluster, text: str) -> StoppedVm | None:
@@ -76,7 +64,7 @@ def find_stopped_vm(cluster: Cluster, text: str) -> StoppedVm | None:
     kind, namespace, name = parse_resource(text, cluster.default_namespace) or plain
     if kind not in ("", *VM_KINDS) or "/" in namespace or not name:
         return None
-    definition = vm_definition(cluster, namespace, name)
+    definition = vm_definition(current_model(cluster), namespace, name)
     if not (kind or definition or read_or(None, cluster.source.get, IP.resource, "", f"{name}.{namespace}")):
         return None  # a mistyped name is not worth a list of all addresses
     if any(pod.vm == name and not pod.has_ended for pod in list_optional(cluster, Pod, namespace)):

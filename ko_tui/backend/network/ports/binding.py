@@ -19,7 +19,12 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
 from ko_tui.backend.model.vms.guest import other_launchers
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
-from ko_tui.backend.network.ports.migration import MigrationProblem, awaits_target, has_migration_ended
+from ko_tui.backend.network.ports.migration import (
+    MigrationProblem,
+    awaits_target,
+    has_migration_ended,
+    may_be_migrating,
+)
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
@@ -202,7 +207,7 @@ def check_node(model: Model, nic: Nic) -> Iterator[Problem]:
 
 def _other_claims(model: Model, nic: Nic) -> Iterator[Misplaced]:
     port = binding(model, nic.port)
-    if port is None or not nic.node or len(port.hosts) > 1:  # a VM is migrating
+    if port is None or not nic.node or may_be_migrating(nic, port):
         return
     if port.bound and not is_bound_to(model, port, nic.node) and not _has_followed_vm(model, nic, port):
         other = chassis_table(model).hostnames.get(port.chassis, port.chassis)

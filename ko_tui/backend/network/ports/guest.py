@@ -13,10 +13,12 @@ from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import GUEST_DNS
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.facts.nodes import links
 from ko_tui.backend.model.facts.ports import all_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_if_available
+from ko_tui.backend.model.vms.earlier_addresses import address_changes
 from ko_tui.backend.model.vms.guest import Guest, GuestNic, read_guest, reported_addresses
 from ko_tui.backend.model.vms.settings import Origin, Settings
 from ko_tui.backend.network.ports import guest_problems as problems
@@ -30,14 +32,19 @@ from ko_tui.ovn.addresses import in_family, in_networks, split_addresses, split_
 def check_guest(model: Model, subject: Nic) -> Iterator[GuestProblem]:
     """Check the guest's NIC behind a port. Many guests in a dual-stack subnet are meant to use only IPv4."""
     guest = read_guest(model, subject.endpoint)
-    if guest is None or guest.vm.status.node_name not in ("", subject.node):
-        return  # during a migration, the other pod has the guest
-    if nic := guest.nic_on(subject.port):
-        check = NicCheck(model, subject, guest, nic)
-        link_problems = list(check.link())
+    nic = guest.nic_on(subject.port) if guest and guest.is_in_pod else None
+    if guest is None or nic is None:
+        return  # see launchers.check_nics
+    check = NicCheck(model, subject, guest, nic)
+    if link_problems := list(check.link()):
         yield from link_problems
-        if nic.settings and not link_problems:
-            yield from check.ip(nic.settings[0])
+    elif nic.settings:
+        first, *others = nic.settings
+        yield from check.lease(first)
+        yield from check.ip(first)
+        for problem in (problem for settings in others for problem in check.ip(settings)):
+            if not isinstance(problem, problems.NoIpv6Address | problems.NoDns):
+                yield problem
 
 
 def link_mtu(model: Model, guest: Guest, port: Endpoint) -> int:
@@ -70,7 +77,10 @@ class NicCheck:
         """Yield the problems that concern both IP families."""
         nic = self._nic
         takes_any_mac = self._is_set("layer2_forward") and not self._is_set("port_security")
-        if nic.is_down:
+        state, message = self._guest.vm.state
+        if state not in ("", "Running"):
+            yield self._problem(problems.NotRunning, actual=state, message=message)
+        elif nic.is_down:
             yield self._problem(problems.LinkDown)
         elif nic.is_layer_2 and nic.mac not in ("", self._port.mac) and not takes_any_mac:
             yield self._problem(problems.OtherMac, actual=nic.mac, expected=self._port.mac)
@@ -87,6 +97,22 @@ class NicCheck:
             return ""
         macs = {device.mac for device in self._guest.devices or ()}
         return "" if "" in macs else ", ".join(sorted(macs - {other.mac for other in others}))
+
+    def lease(self, settings: Settings) -> Iterator[GuestProblem]:
+        """Yield a problem if the guest agent reports no address, although one is offered and the VM is not new."""
+        nic = self._nic
+        family = settings.family
+        if not nic.status.is_from_agent or reported_addresses([nic.status], family):
+            return
+        if self._port.ip(family) in reported_addresses(self._guest.vm.status.interfaces, family):
+            return  # on a bridge or a bond
+        if (settings.is_read and not settings.addresses) or not is_established(self._model, self._guest.vm):
+            return
+        problem = partial(self._problem, settings=settings, mac=nic.mac or self._port.mac)
+        if change := address_changes(self._model, nic, self._port).get("MAC"):
+            yield problem(problems.NoLeaseWithNewMac, earlier=change.earlier, source=change.source)
+        else:
+            yield problem(problems.NoLease if nic is self._guest.nics[0] else problems.NoLeaseOnSecondary)
 
     def ip(self, settings: Settings) -> Iterator[GuestProblem]:
         """Yield the problems of one IP family. Without the right address, the other settings do not matter."""

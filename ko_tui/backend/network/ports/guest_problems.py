@@ -40,7 +40,7 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
 
     @property
     def label(self) -> str:
-        return f"{self.subject.endpoint.namespace}/{self.subject.endpoint.vm}"
+        return self.subject.endpoint.vm_key
 
     def facts(self) -> dict[str, object]:
         port = self.subject.endpoint
@@ -50,6 +50,18 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
         if self.family and not in_family([path.destination], self.family):
             return False
         return super().affects(path) and path.destination not in ALL_DHCP_SERVERS.values()
+
+
+class NotRunning(GuestProblem, frozen=True):
+    key = "vm.not_running"
+    severity = Severity.INFO
+    verdict = Verdict.DROPPED
+    title = N_("The guest of VM {vm} is not running ({actual})")
+    many = N_("The guests of {count} VMs are not running")
+    brief = N_("the guest is not running ({actual})")
+    evidence = "{message}"
+    effect = N_("This is not a network fault.")
+    message: str = ""
 
 
 class LinkDown(GuestProblem, frozen=True):
@@ -167,6 +179,33 @@ class InvalidOption(NoAddress, frozen=True):
 class StatelessAddress(NoAddress, frozen=True):
     evidence = N_("OVN is set up only for stateless IPv6 configuration")
     advice = N_("In subnet {subnet}, set enableDHCP, and address_mode=dhcpv6_stateful in ipv6RAConfigs.")
+
+
+class NoLease(GuestProblem, frozen=True):
+    key = "vm.no_lease"
+    title = N_("The guest agent of VM {vm} reports no address on NIC {interface}")
+    many = N_("The guest agents of {count} VMs report a NIC without an address")
+    brief = N_("the guest has not taken its address")
+    evidence = N_("it should get one from {origin}")
+    effect = ""
+    advice = N_(
+        "Check that the guest configures the NIC with the MAC address {mac}. Settings that match an earlier MAC "
+        "address, as in netplan, no longer apply."
+    )
+    mac: str = ""
+
+
+class NoLeaseOnSecondary(NoLease, frozen=True):
+    advice = N_(
+        "Check in the guest that this NIC is up and configured. Many images configure only the first."
+    )
+
+
+class NoLeaseWithNewMac(NoLease, frozen=True):
+    title = N_("The MAC address of NIC {interface} of VM {vm} has changed, and the NIC has no IP address")
+    evidence = N_("now {mac}; {earlier} in {source}")
+    earlier: str = ""
+    source: str = ""
 
 
 class RouteProblem(GuestProblem, frozen=True):

@@ -11,6 +11,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.binding import NodeUnbound, is_bound_to
 from ko_tui.backend.network.ports.inside import InsidePod
+from ko_tui.backend.network.ports.migration import may_be_migrating
 from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
@@ -69,7 +70,7 @@ class NotUp(PortProblem, frozen=True):
 def check_up(model: Model, nic: Nic) -> Iterator[Problem]:
     """Check that the node which has claimed the port has also set it up. That of a migrating VM may not have."""
     port = binding(model, nic.port)
-    if port and port.is_down and len(port.hosts) < 2 and is_bound_to(model, port, nic.node):
+    if port and port.is_down and not may_be_migrating(nic, port) and is_bound_to(model, port, nic.node):
         yield NotUp(nic)
 
 
@@ -82,7 +83,7 @@ def check_interface(model: Model, nic: Nic) -> Iterator[Problem]:
             yield InterfaceDown(nic, interface.name)
         return
     port = binding(model, nic.port)
-    if port is None or port.type or port.tag or len(port.hosts) > 1:
+    if port is None or port.type or port.tag or may_be_migrating(nic, port):
         return
     if is_bound_to(model, port, nic.node):
         variant = NodeInterfaceLost if nic.endpoint.kind == "node" else InterfaceLost

@@ -8,8 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import ClassVar
 
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.vms import VirtualMachineStatus
-from ko_tui.backend.model.ages import is_being_applied, is_within
+from ko_tui.backend.model.ages import is_being_applied, is_established, is_within
 from ko_tui.backend.model.facts.nat import floating_ips
 from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import binding, vm_status
@@ -17,9 +19,9 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.vms.guest import other_launchers
+from ko_tui.backend.model.vms.guest import allocated_ports, launchers, other_launchers, read_guest
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
-from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, PortProblem
+from ko_tui.backend.network.ports.subject import INTERFACE_DOWN, Nic, Port, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
 
@@ -170,6 +172,42 @@ class OnTwoNodes(MigrationProblem, frozen=True):
         return True
 
 
+class Unpinned(MigrationProblem, frozen=True):
+    key = "vm.unpinned"
+    title = N_("Port {port} has pods on two nodes, but no requested-chassis")
+    many = N_("{count} VMs have pods on two nodes, but no requested-chassis")
+    brief = N_("two nodes can claim its port")
+    evidence = "{hosts}"
+    effect = N_("Either node can claim it, which interrupts the traffic of the guest.")
+    advice = N_("Check the log of kube-ovn-controller.")
+
+
+class NeverPinned(Unpinned, frozen=True):
+    advice = MigrationsIgnored.advice
+
+
+class PodsDiffer(MigrationProblem, frozen=True):
+    key = "vm.pods_differ"
+    title = N_("The two pods of VM {vm} have different addresses")
+    many = N_("{count} VMs have two pods with different addresses")
+    brief = N_("its other pod has different addresses")
+    evidence = "{seen}"
+    effect = N_("A guest keeps its addresses when it migrates, so they do not match its new pod.")
+    advice = ""
+    seen: str
+
+
+class StillPinned(MigrationProblem, frozen=True):
+    """kube-ovn-controller removes requested-chassis when the pod of a VM is deleted (pkg/controller/pod.go)."""
+
+    key = "vm.pinned"
+    title = N_("Port {port} is still pinned to {hosts}")
+    many = N_("The ports of {count} stopped VMs are still pinned to a node")
+    evidence = "requested-chassis"
+    effect = N_("No other node can bind it.")
+    advice = Unpinned.advice
+
+
 @Nic.check
 def check_migration(model: Model, nic: Nic) -> Iterator[Problem]:
     """Check that a port on two nodes is active, and that its VM is migrating."""
@@ -182,7 +220,7 @@ def check_migration(model: Model, nic: Nic) -> Iterator[Problem]:
     if not vm.vm:
         return
     status = vm_status(model, vm.namespace, vm.vm)
-    name = f"{vm.namespace}/{vm.vm}"
+    name = vm.vm_key
     if port.is_activated:
         for rule, router_port in floating_ips(model, nic.port).items():
             if variant := _floating_ip_problem(port, binding(model, f"cr-{router_port}"), status):
@@ -202,7 +240,58 @@ def check_target(model: Model, nic: Nic) -> Iterator[Problem]:
     if requested and awaits_target(model, nic):
         is_off = model.flags.enable_live_migration_optimize is False
         variant = MigrationsIgnored if is_off else TargetNotRequested
-        yield variant(nic, f"{target.namespace}/{target.vm}", requested)
+        yield variant(nic, target.vm_key, requested)
+
+
+@Nic.check
+def check_second_pod(model: Model, nic: Nic) -> Iterator[Problem]:
+    """Check that the other pod of a running VM has the same addresses, and cannot claim its port."""
+    own = nic.endpoint
+    if not own.vm or own.phase != "Running" or model.cluster.is_past:
+        return
+    for pod in other_launchers(model, own):
+        other = next((port for port in allocated_ports(pod) if port.provider == own.provider), None)
+        if other is None or pod.has_ended:
+            continue
+        hosts = own.node, other.node
+        if (set(own.ips), own.mac) != (set(other.ips), other.mac) and _keeps_addresses(model, own):
+            seen = "; ".join(f"{each.key}: {' '.join(each.ips)} {each.mac}" for each in (own, other))
+            yield PodsDiffer(nic, own.vm_key, hosts, seen)
+        if _is_contested(model, own, other) and is_established(model, pod):
+            variant = NeverPinned if model.flags.enable_live_migration_optimize is False else Unpinned
+            yield variant(nic, own.vm_key, hosts)
+
+
+def _is_contested(model: Model, own: Endpoint, other: Endpoint) -> bool:
+    port = binding(model, own.lsp) if other.lsp == own.lsp else None
+    return port is not None and not port.hosts and other.node not in ("", own.node)
+
+
+def _keeps_addresses(model: Model, port: Endpoint) -> bool:
+    """Return whether the guest itself has the addresses of a port."""
+    guest = read_guest(model, port)
+    nic = guest.nic_on(port.lsp) if guest else None
+    return nic is not None and nic.is_layer_2
+
+
+@Port.check
+def check_released(model: Model, subject: Port) -> Iterator[Problem]:
+    """Check that any node may bind the port of a stopped VM."""
+    port = None if isinstance(subject, Nic) or model.cluster.is_past else binding(model, subject.port)
+    if port is None or port.type or port.bound or not port.hosts:
+        return
+    ip = model.object(IP, port.name)
+    if (
+        ip
+        and ip.is_of_vm
+        and all(pod.has_ended for pod in launchers(model, ip.spec.namespace, ip.spec.pod_name))
+    ):
+        yield StillPinned(subject, ip.pod, port.hosts)
+
+
+def may_be_migrating(nic: Nic, port: PortBinding) -> bool:
+    """Return whether a port is that of a VM, and assigned to two nodes. :func:`check_migration` reports that."""
+    return bool(nic.endpoint.vm) and len(port.hosts) > 1
 
 
 def awaits_target(model: Model, nic: Nic) -> bool:

@@ -9,6 +9,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference, nbctl_command
+from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.ports.rows import Missing, SharedAddress, WrongMac
 from ko_tui.i18n import N_
 
@@ -38,7 +39,7 @@ class PortDifference(Difference, frozen=True, kw_only=True):
 
     def explains(self, other: Problem) -> bool:
         if self.column == "addresses":
-            return isinstance(other, (WrongMac, SharedAddress))
+            return isinstance(other, (WrongMac, SharedAddress, RecordsDiffer))
         return isinstance(other, Missing) and self.table == "Logical_Switch_Port" and not self.uuid
 
 

@@ -20,6 +20,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
+from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
@@ -73,6 +74,9 @@ class WrongMac(PortProblem, frozen=True):
 
     def affects(self, path: PacketPath) -> bool:
         return path.sender != self.subject.port or bool(path.receivers)  # a sender loses only the replies
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, RecordsDiffer)
 
 
 class Disabled(PortProblem, frozen=True):

@@ -18,8 +18,10 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.vms.stopped import is_deleted
 from ko_tui.backend.network.objects.links import is_missing
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
+from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.subnets.claims import RESERVED_LABEL, SHARDS, Claim, claims_in, shards_of
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks, packed
@@ -40,7 +42,23 @@ class OrphanedIp(ObjectProblem, frozen=True):
     pod: str
 
 
-class UnrecordedAddress(ObjectProblem, frozen=True):
+class IpOfDeletedVm(OrphanedIp, frozen=True):
+    title = N_("IP {name} belongs to a VM that does not exist")
+    many = N_("{count} IP objects belong to VMs that do not exist")
+
+
+class AddressMismatch(ObjectProblem, frozen=True):
+    """A known way in which the records of a pod disagree."""
+
+    @property
+    def related(self) -> Iterable[str]:
+        return (self.subject.name,)
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, RecordsDiffer)
+
+
+class UnrecordedAddress(AddressMismatch, frozen=True):
     key = "ip.unrecorded"
     delay = OBJECT_DELAY
     title = N_("No IP object has the address of pod {name}")
@@ -53,7 +71,7 @@ class UnrecordedAddress(ObjectProblem, frozen=True):
     seen: str
 
 
-class ReassignedAddress(ObjectProblem, frozen=True):
+class ReassignedAddress(AddressMismatch, frozen=True):
     key = "ip.reassigned"
     delay = OBJECT_DELAY
     title = N_("Pod {name} does not run with the address that Kube-OVN has assigned to it")
@@ -117,7 +135,8 @@ def check_pod_exists(model: Model, subject: ObjectSubject, ip: IP) -> Iterator[P
         return
     # The deletion of an IP object frees its address, so no pod of any name may have that.
     if any(subject in _unmatched(model, shard) for shard in shards_of(ip.addresses)):
-        yield OrphanedIp(subject, ip.subnet, ip.spec.ip_address, ip.pod)
+        variant = IpOfDeletedVm if ip.is_of_vm else OrphanedIp
+        yield variant(subject, ip.subnet, ip.spec.ip_address, ip.pod)
 
 
 def _is_kept(model: Model, ip: IP) -> bool:
@@ -129,9 +148,11 @@ def _is_kept(model: Model, ip: IP) -> bool:
 
 
 def is_kept_for_owner(model: Model, ip: IP) -> bool:
-    """Return whether an IP object is that of a VM, or of a StatefulSet that exists. Raises UnreadError."""
+    """Return whether an IP object is that of a VM or a StatefulSet that exists. Raises UnreadError."""
     if ip.spec.pod_type == "StatefulSet":
         return not is_missing(model, "StatefulSet", ip.pod.rpartition("-")[0])
+    if ip.is_of_vm:
+        return not is_deleted(model, ip.pod)
     return bool(ip.spec.pod_type)
 
 

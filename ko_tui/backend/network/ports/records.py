@@ -1,0 +1,154 @@
+"""Compare the five places that record the addresses of a NIC."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple, Self
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, logical_port
+from ko_tui.backend.access.kinds.ips import IP, IPSpec
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
+from ko_tui.backend.model.facts.nodes import bridge
+from ko_tui.backend.model.facts.port_bindings import PortBinding
+from ko_tui.backend.model.facts.ports import all_endpoints, binding, known_bindings
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Check, Problem, Subject
+from ko_tui.backend.model.unread import read_if_available, read_or
+from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
+from ko_tui.backend.network.ports.subject import Nic, PortProblem, needs_port
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.addresses import canonical_text, in_networks, is_plain_address, split_addresses
+
+_COLUMNS = ("IPv4", "IPv6", "MAC", N_("SUBNET"))
+
+
+class _Record(NamedTuple):
+    """What one ``source`` has; "" for a value that it does not keep."""
+
+    source: str
+    addresses: Iterable[str]
+    mac: str = ""
+    subnet: str = ""
+
+    def values(self) -> tuple[str, ...]:
+        """Return the values for _COLUMNS."""
+        addresses = sorted(canonical_text(address.partition("/")[0]) for address in self.addresses)
+        ipv4 = ",".join(address for address in addresses if "." in address)
+        ipv6 = ",".join(address for address in addresses if ":" in address)
+        return ipv4, ipv6, self.mac.lower(), self.subnet
+
+
+class RecordsDiffer(PortProblem, frozen=True):
+    """Each of the ``records`` is a source with its values for the ``columns`` that differ."""
+
+    key = "pod.records"
+    verdict = None
+    is_central = True
+    delay = CONTROLLER_DELAY
+    title = N_("The address records of {name} disagree")
+    many = N_("The address records of {count} pods or nodes disagree")
+    evidence = "{seen}"
+    effect = ""
+    columns: tuple[str, ...]
+    records: tuple[tuple[str, ...], ...]
+
+    def facts(self) -> dict[str, object]:
+        rows = (join(" ", (tr(source), *filter(None, values))) for source, *values in self.records)
+        return super().facts() | {"seen": join(", ", rows)}
+
+    def affects(self, path: PacketPath) -> bool:
+        return False
+
+
+class NicRecords(Nic, frozen=True):
+    """A NIC, for the comparison of its records. No trace runs that."""
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        """Return only those whose records disagree. The checks of ports and of IP objects report failed reads."""
+        return [cls.of(nic) for nic in _suspects(model) if read_or((), check_records, model, Nic.of(nic))]
+
+    def checks(self) -> Sequence[Check[Self]]:
+        return (check_records,)
+
+    def depends_on(self, model: Model) -> Iterable[Subject]:
+        return [Nic.of(self.endpoint)] if needs_port(self.endpoint) else ()
+
+
+def _suspects(model: Model) -> Iterator[Endpoint]:
+    """Yield the NICs whose records are not the same texts. This is fast enough for all pods."""
+    ips = {ip.name: ip.spec for ip in read_or((), model.objects, IP)}
+    pods = {pod.key: pod for pod in read_or((), model.objects, Pod)}
+    ports = known_bindings(model).ports
+    nics = [nic for nic in read_or((), all_endpoints, model) if needs_port(nic)]
+    bridges = {node: read_or(None, bridge, model, node) for node in {nic.node for nic in nics}}
+    for nic in nics:
+        if not _is_recorded_alike(nic, ips.get(nic.lsp), ports.get(nic.lsp)):
+            yield nic
+            continue
+        pod = pods.get(nic.key)
+        switch = bridges[nic.node]
+        interface = switch.by_port.get(nic.lsp) if switch else None
+        if (pod and tuple(pod.ips) != nic.ips) or (interface and tuple(interface.addresses) != nic.ips):
+            yield nic
+
+
+def _is_recorded_alike(nic: Endpoint, ip: IPSpec | None, port: PortBinding | None) -> bool:
+    if ip and (ip.ip_address, ip.mac_address, ip.subnet) != (",".join(nic.ips), nic.mac, nic.switch):
+        return False
+    return port is None or (port.addresses, port.mac) == (nic.ips, nic.mac)
+
+
+def check_records(model: Model, subject: Nic) -> list[Problem]:
+    """Check that the records of a NIC agree. Those that are not available are left out."""
+    nic = _with_kept_port(subject.endpoint)
+    table = {record.source: record.values() for record in _records(model, nic)} if nic.lsp else {}
+    columns = [
+        index for index, values in enumerate(zip(*table.values(), strict=True)) if len(set(values) - {""}) > 1
+    ]
+    if not columns:
+        return []
+    rows = [(source, *(values[index] for index in columns)) for source, values in table.items()]
+    names = tuple(_COLUMNS[index] for index in columns)
+    return [RecordsDiffer(subject, names, tuple(row for row in rows if any(row[1:])))]
+
+
+def _with_kept_port(nic: Endpoint) -> Endpoint:
+    """Return the NIC of a VM's new pod with the port that the VM has kept."""
+    return (
+        replace(nic, lsp=logical_port(nic.vm, nic.namespace, nic.provider)) if nic.vm and not nic.ips else nic
+    )
+
+
+def _records(model: Model, nic: Endpoint) -> Iterator[_Record]:
+    owner = model.object(Node, nic.name) if nic.kind == "node" else model.object(Pod, nic.pod_key)
+    if owner is None or nic.phase in ENDED_PHASES:  # a new pod may have its name and its port
+        return
+    if (
+        isinstance(owner, Pod)
+        and nic.provider == DEFAULT_PROVIDER
+        and _reports_ovn_address(model, owner, nic)
+    ):
+        yield _Record(N_("Pod status"), owner.ips)
+    requested = filter(is_plain_address, split_addresses(owner.ovn_annotation("ip_address", nic.provider)))
+    yield _Record(N_("Annotations"), list(requested), nic.mac, nic.switch)
+    if ip := read_if_available(None, model.object, IP, nic.lsp):
+        yield _Record(N_("IP object"), ip.addresses, ip.spec.mac_address, ip.subnet)
+    if port := read_or(None, binding, model, nic.lsp):
+        yield _Record(N_("Port binding"), port.addresses, port.mac)
+    switch = read_or(None, bridge, model, nic.node) if nic.node and nic.ips else None
+    if switch and (interface := switch.by_port.get(nic.lsp)):
+        yield _Record(N_("Interface"), interface.addresses)
+
+
+def _reports_ovn_address(model: Model, pod: Pod, nic: Endpoint) -> bool:
+    """Return whether the address in a pod's status is in a subnet. Any other is from another CNI."""
+    return pod.ip in nic.ips or any(
+        in_networks(pod.ip, subnet.spec.cidr_block) for subnet in model.objects(Subnet)
+    )
