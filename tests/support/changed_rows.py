@@ -25,6 +25,7 @@ from ko_tui.backend.access.source import (
     LEASES,
     PODS,
     VMIS,
+    VMS,
     ExecResult,
     Listing,
     NotFoundError,
@@ -263,8 +264,8 @@ class _SavedObjects:
         """KubeVirt counts as installed, so that tests can add VMs."""
         try:
             return self._list(resource, **options)
-        except NotFoundError:
-            if resource is not VMIS:
+        except (NotFoundError, NotInSnapshotError):
+            if resource not in (VMS, VMIS):
                 raise
             return Listing([])
 

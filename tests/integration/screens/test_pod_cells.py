@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.access.snapshot.source import demo_path
 from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running
 from tests.integration.screens.driving import drives
+from tests.support.changed_rows import ChangedCluster
+from tests.support.examples.vms import ATTACHED, make_vm
 from tests.support.saved import open_model
 
 
@@ -89,3 +92,10 @@ async def test_why_on_a_healthy_pod_leads_to_a_trace(running: Running) -> None:
         await driven.press("t")
         await driven.opened("trace")
         await driven.until(lambda: driven.app.screen.field("source").value == "vpc2/tenant-a")
+
+
+async def test_a_nic_that_the_guest_lacks_is_listed_as_that_of_its_pod(running: Running) -> None:
+    cluster = ChangedCluster(str(demo_path()))
+    make_vm(cluster, ATTACHED, network="net1")
+    async with running((120, 50), open_session=lambda: cluster.session) as driven:
+        await driven.sees("multi-peer@ovn", "multi-peer@net1")

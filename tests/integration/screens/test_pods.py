@@ -525,7 +525,11 @@ async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: 
         screen = driven.app.screen
         inventory = screen.inventory
         screen.notices.show("Capture: The capture failed.", "bad")
-        screen.show_result(PodListing(inventory, haystack_of(inventory.endpoints, screen.table.all_columns)))
+        screen.show_result(
+            PodListing(
+                inventory, inventory.endpoints, haystack_of(inventory.endpoints, screen.table.all_columns)
+            )
+        )
         assert "Capture: The capture failed." in driven.text()
         await driven.press("r")  # has messages of its own, and leaves none
         await driven.until(lambda: screen.inventory is not inventory)

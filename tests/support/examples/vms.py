@@ -105,7 +105,6 @@ def _stop_pinned(cluster: ChangedCluster) -> None:
 
 
 def _delete(cluster: ChangedCluster) -> None:
-    make_vm(cluster, ATTACHED)
     stop(cluster)
     cluster.delete_object("VmDefinition", PLAIN)
 

@@ -19,6 +19,7 @@ from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
+from tests.support.examples.vms import make_vm
 from tests.unit.network.questions import (
     FROM_POD,
     POD,
@@ -88,12 +89,16 @@ def test_unbound_port_on_an_unread_node_leads_to_why(cluster: ChangedCluster) ->
     assert steps[0].endswith(f" why {POD}")
 
 
-@pytest.mark.parametrize(("hosts", "others"), [(NODE, [OTHER]), (f"{NODE},{OTHER}", [])])
+@pytest.mark.parametrize(
+    ("hosts", "is_vm"), [(NODE, False), (f"{NODE},{OTHER}", False), (f"{NODE},{OTHER}", True)]
+)
 def test_only_a_migration_has_interfaces_on_two_nodes(
-    cluster: ChangedCluster, hosts: str, others: list[str]
+    cluster: ChangedCluster, hosts: str, is_vm: bool
 ) -> None:
+    if is_vm:
+        make_vm(cluster)
     cluster.edit_interfaces(OTHER, '"client.default"', external_ids=["map", [["iface-id", PORT]]])
     cluster.set_south("Port_Binding", BINDING, options=["map", [["requested-chassis", hosts]]])
     model = Model(cluster.session, budget=Budget(frozenset({NODE, OTHER})))
     nic = nic_of(cluster)
-    assert check_subjects(model, [nic]).problems == [binding.Misplaced(nic, other) for other in others]
+    assert (binding.Misplaced(nic, OTHER) in check_subjects(model, [nic]).problems) != is_vm

@@ -21,6 +21,7 @@ from ko_tui.backend.model.findings import add_unread, finding_of, noting_unread,
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.guest import Guest, GuestNic, read_guest, reported_addresses
 from ko_tui.backend.model.vms.launcher_offers import attachment_key, cni_config
 from ko_tui.backend.model.vms.settings import Origin, Settings
@@ -276,7 +277,7 @@ def explain_stopped(cluster: Cluster, vm: StoppedVm) -> Report:
         steps.append(Finding(Severity.OK, "vm.kept_address", tr("Address reserved"), text, facts=facts))
         with noting_unread(steps):
             steps += _kept_port(model, ip.name, facts)
-    if is_deleted(model, vm.key):
+    if read_or(False, is_deleted, model, vm.key):
         title = tr("VM {vm} does not exist, but its IP objects remain", vm=vm.key)
         names = ", ".join(ip.name for ip in vm.ips)
         steps.append(

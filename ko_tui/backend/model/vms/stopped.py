@@ -15,7 +15,7 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.syntax import VM_KINDS, ResourceName, parse_resource
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.model.vms.guest import vm_definition
 
 
@@ -49,12 +49,14 @@ class StoppedVm(NamedTuple):
 
 
 def is_deleted(model: Model, vm: str) -> bool:
-    """Return whether ``NAMESPACE/NAME`` certainly has neither a definition nor an instance."""
+    """Return whether ``NAMESPACE/NAME`` certainly has neither a definition nor an instance. Raises UnreadError."""
     kinds = VmDefinition, VirtualMachine
-    if any(read_or(True, model.object, kind, vm) for kind in kinds):
+    if any(read_if_available(True, model.object, kind, vm) for kind in kinds):
         return False
     # A snapshot may have only some objects of a kind, which then cannot be listed.
-    return model.cluster.live or all(read_or(None, model.objects, kind) is not None for kind in kinds)
+    return model.cluster.live or all(
+        read_if_available(None, model.objects, kind) is not None for kind in kinds
+    )
 
 
 def find_stopped_vm(cluster: Cluster, text: str) -> StoppedVm | None:

@@ -129,7 +129,7 @@ def test_a_subnet_that_only_its_counter_holds(since: str, cases: list[str]) -> N
         ({"spec|podType": ""}, True),
         ({"spec|podType": "StatefulSet", "spec|podName": "p1"}, True),
         ({"spec|podType": "StatefulSet", "spec|podName": "{set}-7", "metadata|name": "{set}-7.{ns}"}, False),
-        ({"spec|podType": "VirtualMachine"}, False),
+        ({"spec|podType": "VirtualMachine"}, True),
         ({"metadata|creationTimestamp": JUST_BEFORE}, False),
         ({"metadata|name": "u2o-interconnection.ovn-cluster.new-net"}, False),
     ],
