@@ -171,7 +171,7 @@ class ChangedCluster:
     def add_object(self, kind: str, fields: Mapping[str, Any]) -> None:
         """Add an object, an Event or a Lease in its JSON form."""
         item = msgspec.convert(fields, KubeObject)
-        unregistered = {"Event": EVENTS, "Lease": LEASES, "VmDefinition": VMS}
+        unregistered = {"Event": EVENTS, "Lease": LEASES}
         self._objects[unregistered.get(kind) or KINDS[kind].resource, item.key] = item
         _forget_reads(self.session)
 
@@ -264,8 +264,8 @@ class _SavedObjects:
         """KubeVirt counts as installed, so that tests can add VMs."""
         try:
             return self._list(resource, **options)
-        except NotFoundError:
-            if resource is not VMIS:
+        except (NotFoundError, NotInSnapshotError):
+            if resource not in (VMS, VMIS):
                 raise
             return Listing([])
 
