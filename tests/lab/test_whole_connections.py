@@ -68,8 +68,11 @@ def test_a_loss_between_the_nodes(lab: RunningLab, pingers: Pingers) -> None:
     table = "table bridge loss { chain main { type filter hook forward priority 0; udp dport 6081 drop; }; }"
     with changed(lab, f"wire: echo '{table}' | nft -f -", "wire: nft delete table bridge loss"):
         assert pingers.run_round() and not connects(lab, DNS)
-        findings = {item["key"]: item for item in run_json(lab, "why", CLIENT).document["findings"]}
-    assert "pinger.isolated" in findings and "UDP 6081" in findings["pod.unverified"]["evidence"]
+        findings = {
+            item["facts"].get("target", item["key"]): item
+            for item in run_json(lab, "why", CLIENT).document["findings"]
+        }
+    assert "pinger.isolated" in findings and "UDP 6081" in findings["dns"]["evidence"]
 
 
 def test_an_unread_name_server_is_not_checked(lab: RunningLab, pingers: Pingers) -> None:

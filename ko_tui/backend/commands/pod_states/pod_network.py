@@ -237,7 +237,7 @@ def _step_readers(cluster: Cluster, pod: Pod, nics: Sequence[Endpoint]) -> Itera
 def _started_step(cluster: Cluster, pod: Pod) -> Finding:
     facts = {"node": pod.node, "address": pod.ip}
     if pod.ip:
-        return passed_step("pod.started", tr("Pod IP"), pod.ip, **facts)
+        return passed_step("pod.started", tr("Pod IP"), ", ".join(pod.ips) or pod.ip, **facts)
     event = last_kubelet_event(cluster, pod)
     if event and event.reason == PULLING:
         return passed_step(

@@ -222,7 +222,7 @@ def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Itera
                 choices=text_for("join.list").join(map(_describe_choice, (step.flow, *rivals))),
             )
             differs = any(_result(rival) != _result(step.flow) for rival in rivals)
-            yield warning_note(TIE, text, changes_path=differs)
+            yield warning_note(TIE, text, stage=step.flow.name, changes_path=differs)
 
 
 def _result(flow: CompiledFlow) -> tuple[list[str], bool]:

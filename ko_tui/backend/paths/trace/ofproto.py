@@ -21,12 +21,14 @@ from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
 from ko_tui.backend.model.flows.openflow import flows_by_cookie
 from ko_tui.backend.paths.diagnosis.bindings import nodes_passed
+from ko_tui.backend.paths.diagnosis.model import TIE
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto_choice import packet_to_backend
 from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 from ko_tui.backend.paths.trace.ofproto_passes import (
     describe_actions,
+    describe_culprit,
     describe_drop,
     describe_end,
     end_of,
@@ -102,7 +104,15 @@ def trace_datapath(
     if result.has_migrating_end and trace.passes[-1].end != "delivered":
         note = tr("A VM is migrating: its port is on two nodes, and only one of them has to pass the packet.")
         return replace(trace, summary=tr("Not compared with the logical trace."), notes=[note, *trace.notes])
-    return _compare(trace, result.flows)
+    compared = _compare(trace, result)
+    if (
+        compared.findings
+        and result.traced.has_undefined_path
+        and not describe_culprit(trace.passes[-1].lookups)
+    ):
+        summary = tr("Not compared: the nodes may take another of the flows with equal priority.")
+        return replace(trace, summary=summary, took_equal_flow=True)
+    return compared
 
 
 class _Tracer:
@@ -321,10 +331,16 @@ def _with_names(cluster: Cluster, passes: Sequence[NodePass], logical: Explained
     ]
 
 
-def _compare(trace: DatapathTrace, logical: ExplainedTrace) -> DatapathTrace:
+def _compare(trace: DatapathTrace, result: TraceResult) -> DatapathTrace:
+    logical = result.flows
+    tied = {note.facts["stage"] for note in result.observed.notes if note.key == TIE}
     reasons = {outcome.reason for outcome in logical.outcomes}
     # A misrouted packet is lost, but the switch does send it out: to the node's port.
     verdict = Verdict.DELIVERED if MISROUTED in reasons or logical.arrives else logical.verdict
     return compare_with_logical(
-        trace, logical.stages, verdict, unbound=not reasons.isdisjoint((UNBOUND, UNCONNECTED))
+        trace,
+        logical.stages,
+        verdict,
+        unbound=not reasons.isdisjoint((UNBOUND, UNCONNECTED)),
+        tied_stages=tied,
     )

@@ -6,13 +6,12 @@ harmless: ovn-trace keeps the conntrack state after a commit, whereas the switch
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 
 from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, Fit, NodePass, TableLookup
-from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.verdict import Verdict
@@ -21,16 +20,21 @@ _CT_STATES = frozenset({"trk", "new", "est", "rel", "rpl", "inv"})
 
 
 def compare_with_logical(
-    trace: DatapathTrace, stages: Sequence[ExplainedStage], verdict: Verdict, *, unbound: bool = False
+    trace: DatapathTrace,
+    stages: Sequence[ExplainedStage],
+    verdict: Verdict,
+    *,
+    unbound: bool = False,
+    tied_stages: Collection[str] = (),
 ) -> DatapathTrace:
     """Return the trace with the ``fit`` of each lookup, its differences from the logical ``stages``, and a summary.
 
     ``verdict`` is that of the logical trace. ``unbound`` means that no node hosts the destination port, so that no node
-    has flows for the last stages.
+    has flows for the last stages. In the ``tied_stages``, a node may take any of several flows.
     """
     comparable = _before_flooding(stages)
     is_flooded = len(comparable) < len(stages)
-    walk = _Walk(comparable, _first_tables(trace.passes, stages))
+    walk = _Walk(comparable, _first_tables(trace.passes, stages), tied_stages)
     passes = [
         replace(node_pass, lookups=[walk.compare(node_pass, lookup) for lookup in node_pass.lookups])
         for node_pass in trace.passes
@@ -38,8 +42,6 @@ def compare_with_logical(
     findings = list(walk.findings)
     if finding := _compare_ends(walk, passes[-1], verdict, is_flooded=is_flooded, unbound=unbound):
         findings.append(finding)
-    if walk.tie and findings and not describe_culprit(passes[-1].lookups):
-        return replace(trace, summary=walk.tie, took_equal_flow=True)
     notes = list(trace.notes)
     if walk.lost_after_choice:
         notes.append(tr("The OpenFlow path could not be followed after backend selection."))
@@ -63,14 +65,16 @@ def compare_with_logical(
 class _Walk:
     """Steps through the lookups of the nodes and the stages of the logical trace together."""
 
-    def __init__(self, stages: Sequence[ExplainedStage], first_tables: Mapping[str, int]) -> None:
+    def __init__(
+        self, stages: Sequence[ExplainedStage], first_tables: Mapping[str, int], tied_stages: Collection[str]
+    ) -> None:
         self.position = 0  # the index of the next stage
         self.findings: list[Finding] = []
         self.diverged = False
         self.overran = False  # the nodes have more lookups than the logical trace has stages
         self.lost_after_choice = False
-        self.tie = ""  # a sentence, if the first difference is a flow of the same priority
         self._stages = stages
+        self._tied_stages = tied_stages
         self._first_tables = first_tables
         self._choice_pipeline: Hashable = None  # in which the logical trace's choice of a backend is assumed
         self._excused_pipeline: Hashable = (
@@ -156,13 +160,8 @@ class _Walk:
             fit, why = excuse
             return replace(lookup, fit=fit, fit_reason=why)
         logical = expected.stage
-        if is_printed and lookup.rule.priority == logical.priority and not self.findings:
-            self.tie = tr(
-                "In {stage}, node {node} takes another flow of the same priority.",
-                stage=lookup.stage,
-                node=node,
-            )
-            return replace(lookup, fit="other-flow", fit_reason=self.tie)
+        if is_printed and logical.name in self._tied_stages and lookup.rule.priority == logical.priority:
+            return replace(lookup, fit="other-flow", fit_reason=tr("Several flows of this priority match."))
         takes = tr("one that only continues to the next table")
         if is_printed:
             takes = tr(
