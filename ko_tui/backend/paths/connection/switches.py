@@ -25,7 +25,7 @@ from ko_tui.backend.paths.connection.tunnels import pass_tunnel, read_tunnel_bri
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.backend.paths.trace.ofproto import trace_datapath
+from ko_tui.backend.paths.trace.ofproto import may_take_equal_flow, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, is_foreign, read_lookups
 from ko_tui.errors import KoError
@@ -241,7 +241,7 @@ def _check_end(leg: TraceResult, trace: DatapathTrace) -> None:
         return
     if is_on_provider_bridge:
         raise PathEnds(PathStep("openflow", place, tr("continues on the physical network"), "unread"))
-    if trace.took_equal_flow:
+    if may_take_equal_flow(leg, trace):
         raise PathEnds.unread("openflow", place, trace.summary)
     if not (changes or _is_certain(leg, trace)):
         why = next(iter(trace.notes), tr("it depends on conntrack or on a hash"))

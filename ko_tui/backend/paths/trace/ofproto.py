@@ -104,15 +104,16 @@ def trace_datapath(
     if result.has_migrating_end and trace.passes[-1].end != "delivered":
         note = tr("A VM is migrating: its port is on two nodes, and only one of them has to pass the packet.")
         return replace(trace, summary=tr("Not compared with the logical trace."), notes=[note, *trace.notes])
-    compared = _compare(trace, result)
-    if (
-        compared.findings
-        and result.traced.has_undefined_path
-        and not describe_culprit(trace.passes[-1].lookups)
-    ):
-        summary = tr("Not compared: the nodes may take another of the flows with equal priority.")
-        return replace(trace, summary=summary, took_equal_flow=True)
-    return compared
+    if may_take_equal_flow(result, trace):
+        return replace(
+            trace, summary=tr("Not compared: the nodes may take another of the flows with equal priority.")
+        )
+    return _compare(trace, result)
+
+
+def may_take_equal_flow(result: TraceResult, trace: DatapathTrace) -> bool:
+    """Return whether flows of equal priority can explain another end than that of the logical trace."""
+    return result.traced.has_undefined_path and not describe_culprit(trace.passes[-1].lookups)
 
 
 class _Tracer:

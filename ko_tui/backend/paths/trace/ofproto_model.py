@@ -99,7 +99,6 @@ class DatapathTrace(Struct, frozen=True):
     findings: Sequence[Finding] = ()  # the differences; the fact ``stage`` is an index into the logical trace
     notes: Sequence[str] = ()
     commands: Sequence[CommandRun] = ()
-    took_equal_flow: bool = False  # the paths differ after a choice among flows of the same priority
 
     @property
     def nodes(self) -> tuple[str, ...]:
