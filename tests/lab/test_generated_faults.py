@@ -34,3 +34,9 @@ def test_verdict_is_not_false(lab: LargeServicesLab, number: int, scenario: str)
 def test_why_and_status_are_not_false(lab: LargeServicesLab, number: int) -> None:
     for result in judge_why_and_status(lab, generate(SEED, number, "dns")):
         assert not result.is_miss, str(result)
+
+
+@pytest.mark.parametrize("number", [68, 86], ids=["flooded ARP request", "drop after a commit"])
+def test_changed_flows_give_no_false_alarm(lab: LargeServicesLab, number: int) -> None:
+    for result in judge_why_and_status(lab, generate(8101, number, "dns")):
+        assert not result.is_miss, str(result)

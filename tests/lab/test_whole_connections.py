@@ -68,11 +68,8 @@ def test_a_loss_between_the_nodes(lab: RunningLab, pingers: Pingers) -> None:
     table = "table bridge loss { chain main { type filter hook forward priority 0; udp dport 6081 drop; }; }"
     with changed(lab, f"wire: echo '{table}' | nft -f -", "wire: nft delete table bridge loss"):
         assert pingers.run_round() and not connects(lab, DNS)
-        findings = {
-            item["facts"].get("target", item["key"]): item
-            for item in run_json(lab, "why", CLIENT).document["findings"]
-        }
-    assert "pinger.isolated" in findings and "UDP 6081" in findings["dns"]["evidence"]
+        findings = {item["key"]: item for item in run_json(lab, "why", CLIENT).document["findings"]}
+    assert "pinger.isolated" in findings and "UDP 6081" in findings["between_nodes"]["title"]
 
 
 def test_an_unread_name_server_is_not_checked(lab: RunningLab, pingers: Pingers) -> None:
@@ -99,6 +96,25 @@ def test_equal_priorities_are_no_fault_of_a_node(lab: RunningLab, engine: str, h
         for source in (CLIENT, "default/web-1"):
             keys = dict(alarms(lab, "trace", source, "198.51.100.7", "icmp", "--ovs", "--engine", engine))
             assert "node_differs" not in keys
+
+
+@pytest.mark.parametrize(
+    ("server", "key"),
+    [
+        ("169.254.20.10", "pod.unverified"),
+        ("198.51.100.53", "pod.unverified"),
+        ("2001:db8::53", "connection.dns"),
+    ],
+)
+def test_a_name_server_outside_the_cluster_does_not_pass(lab: RunningLab, server: str, key: str) -> None:
+    settings = {"dnsPolicy": "None", "dnsConfig": {"nameservers": [server]}}
+    lab.patch("Pod", "dhcp-pod", "default", lambda pod: pod["spec"].update(settings))
+    assert key in dict(alarms(lab, "why", "default/dhcp-pod"))
+
+
+def test_a_pod_on_an_underlay_does_not_pass_without_a_probe(lab: RunningLab) -> None:
+    findings = run_json(lab, "why", "default/underlay").document["findings"]
+    assert [item["severity"] for item in findings if item["facts"].get("target") == "gateway"] == ["unknown"]
 
 
 def test_openflow_that_differs(lab: RunningLab) -> None:

@@ -5,12 +5,18 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError
+from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
+from ko_tui.backend.commands.status.consequences import with_problems
 from ko_tui.backend.commands.status.pingers import PingCount, nodes_losing_pings
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
+from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.pingers import CURRENT_SECONDS
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.pinger import Isolated, PodUnreached
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import WrongTunnelAddress
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
@@ -81,3 +87,27 @@ def test_pod_may_keep_its_network_without_its_kubelet(cluster: ChangedCluster) -
     why = Why(POD).run(cluster.session)
     assert NotReady.key in [finding.key for finding in why.findings]
     assert "has no network" not in str(why)
+
+
+def test_replies_do_not_count_once_a_pinger_cannot_list_its_peers(cluster: ChangedCluster) -> None:
+    """Without a tunnel to the API server, the pinger of Kube-OVN 1.16.2 sends no pings, and so logs no lost ones."""
+    log(cluster, ping_to(cluster, OTHERS[0], lost=0), "failed to list peer pods: i/o timeout", DNS_OK)
+    assert Status().run(cluster.session).pings == {"dns": PingCount(1, 1)}
+
+
+def test_lost_pings_to_a_node_follow_from_those_to_its_pod(cluster: ChangedCluster) -> None:
+    log(cluster, ping_to(cluster, OTHERS[0]), ping("node", OTHERS[0], "172.18.0.3"))
+    findings = {finding.key: finding for finding in Status().run(cluster.session).findings}
+    assert findings["pinger.node"].facts["caused_by"] == PodUnreached.key
+    assert findings["pinger.node"].next_step.endswith(f" {pod_on(cluster, NODE).key} 172.18.0.3 icmp")
+
+
+def test_lost_pings_are_not_the_cause_of_a_loss_in_the_flows(cluster: ChangedCluster) -> None:
+    log(cluster, ping("node", OTHERS[0], "172.18.0.3"))
+    problems = check_subjects(Model(cluster.session), [NodeSubject.named(NODE)])
+    ends = (find_endpoint(cluster.session, "default/web-1", ""),)
+    failure = FailedPodConnection(
+        "default/web-1", "dns", "no_backend", "", None, "10.96.0.10", "udp", 53, ends=ends
+    )
+    connections = PodConnections([TargetCheck("dns", failures=[failure])])
+    assert problems.problems and list(with_problems(connections, problems).failures()) == [failure]

@@ -8,7 +8,7 @@ from ko_tui.backend.commands.status.connections import FailedPodConnection, Targ
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
-from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES, SERVICE_SUMMARY
+from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
@@ -89,8 +89,6 @@ def summarize_connection(request: TraceRequest, result: TraceResult | KoError) -
 def _describe(result: TraceResult, verdict: Finding) -> str:
     """Return the verdict and its cause. For a Service, these are about one endpoint that fails."""
     diagnosis = result.parts[-1].diagnosis
-    if note := diagnosis.find({BETWEEN_NODES}):
-        return note.title
     is_specific = result.lost_reply or diagnosis.deciding.key == SERVICE_SUMMARY
     title = verdict.title if is_specific and verdict.verdict is not Verdict.DELIVERED else diagnosis.headline
     cause = diagnosis.causes[0] if diagnosis.causes else None

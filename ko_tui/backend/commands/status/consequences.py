@@ -24,7 +24,7 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, causes_first, plain_facts
 from ko_tui.backend.model.outcome import LOST_REPLY
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.invalid_matches import InvalidMatch
@@ -111,6 +111,8 @@ def _problem_on_path(
 
 def _can_cause(problem: Problem, failure: FailedPodConnection) -> bool:
     """Return whether a fault is in a part of the logical flows that a lost connection uses."""
+    if isinstance(problem, ObservedLoss):  # a symptom
+        return False
     if isinstance(problem, PolicyDifference):
         return failure.reason in _MAY_BE_FILTERED
     if isinstance(problem, Difference):

@@ -22,13 +22,12 @@ from ko_tui.backend.commands.status.connections import (
     TargetCheck,
 )
 from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, trace_advice
+from ko_tui.backend.commands.why.doubts import coverage_notes, why_unconfirmed
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
 from ko_tui.backend.model.finding import Finding, Severity, quiet
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.nodes.pinger import pings_pass_tunnel
 from ko_tui.backend.paths.connection.round_trip import follow_connections
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
+from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES, PATH_UNREAD
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.errors import KoError
 from ko_tui.i18n import english, join, tr
@@ -83,10 +82,22 @@ def connection_steps(
         steps.append(_unverified("dns", tr("Its name server is not known, or is not reached through OVN.")))
     steps += needs.unread_resolver()
     steps += _outside_steps([each for each in followed if each.needed.purpose == "outside"])
-    if cluster.live and not probe and any(each.may_probe for each in needed):
-        advice = tr("Try it for real with --probe.")
-        steps = [replace(step, next_step=advice) if step.key == PATH_NOT_CHECKED else step for step in steps]
+    notes = (result.diagnosis.find({BETWEEN_NODES}) for result in results if isinstance(result, TraceResult))
+    steps += filter(None, notes)
+    if cluster.live:
+        can_probe = not probe and any(each.may_probe for each in needed)
+        steps = [_for_live_cluster(step, can_probe=can_probe) for step in steps]
     return _without_consequences(steps)
+
+
+def _for_live_cluster(step: Finding, *, can_probe: bool) -> Finding:
+    """Return a step so that a pod does not pass while its path to the gateway or to DNS is not checked."""
+    if step.key != PATH_NOT_CHECKED:
+        return step
+    severity = Severity.UNKNOWN if step.facts["target"] in ("gateway", "dns") else step.severity
+    return replace(
+        step, severity=severity, next_step=tr("Try it for real with --probe.") if can_probe else ""
+    )
 
 
 def _followed(
@@ -112,55 +123,21 @@ def _followed(
 
         with fresh_facts():
             result = with_probe(cluster, result, cancel or Cancel(), quiet)
-    limit = join("; ", _limits(needed, result, probe=probe))
+    limit = join("; ", coverage_notes(needed, result, probe=probe))
     return _Followed(needed, _summary(needed, result), split_port(result.plan.dialled)[0], limit)
 
 
 def _summary(needed: NeededConnection, result: TraceResult) -> ConnectionSummary:
-    """Return the summary of a connection. Only real packets show that the network between two nodes passes it."""
+    """Return the summary of a connection, which is delivered only if no part of it is assumed."""
     summary = summarize_connection(needed.request, result)
     if not result.works:
         return summary
-    if result.model.cluster.live and (tunnel := _untested_tunnel(result)):
-        why = tr(
-            "The nodes pass it, but no recent ping of kube-ovn-pinger confirms the tunnel between {near} and {far}.",
-            near=tunnel[0],
-            far=tunnel[1],
-        )
-        return replace(summary, outcome=Outcome.NOT_CHECKED, reason=PATH_UNREAD, why=why)
-    if needed.request.backend or needed.is_assumed or _is_unconfirmed(result):
+    doubt = why_unconfirmed(needed, result)
+    if doubt and (result.model.cluster.live or needed.purpose == "outside"):
+        return replace(summary, outcome=Outcome.NOT_CHECKED, why=doubt)
+    if doubt or needed.request.backend or needed.is_assumed:
         return replace(summary, outcome=Outcome.ALLOWED)
     return summary
-
-
-def _is_unconfirmed(result: TraceResult) -> bool:
-    """Return whether the path leaves a node by an underlay network, or by a tunnel without recent pings."""
-    return _has_untested_wire(result) and (not result.tunnels or _untested_tunnel(result) is not None)
-
-
-def _has_untested_wire(result: TraceResult) -> bool:
-    return any((step.part, step.kind) == ("wire", "untested") for step in result.flows.steps)
-
-
-def _untested_tunnel(result: TraceResult) -> tuple[str, str] | None:
-    tunnels = sorted(result.tunnels) if _has_untested_wire(result) else ()
-    untested = (pair for pair in tunnels if not read_or(False, pings_pass_tunnel, result.model, *pair))
-    return next(untested, None)
-
-
-def _limits(needed: NeededConnection, result: TraceResult, *, probe: bool) -> Iterator[str]:
-    if needed.is_assumed:
-        yield tr("assumed to be its name server")
-    if needed.request.backend:
-        yield tr("one server was read")
-    if probe and needed.nic.vm:
-        yield tr("not probed: a probe cannot start in a guest")
-    elif probe:
-        yield tr("probed") if needed.may_probe else tr("not probed: no external address is known")
-    elif result.model.cluster.live and not result.flows.steps:
-        yield tr("only the logical flows were read")
-    elif _is_unconfirmed(result):
-        yield tr("not tested between the nodes")
 
 
 def _target_steps(check: TargetCheck, followed: Sequence[_Followed]) -> Iterator[Finding]:
@@ -303,11 +280,24 @@ def _without_consequences(steps: Sequence[Finding]) -> list[Finding]:
     repeated = _repeated_losses(steps)
     kept = [step for step in steps if not any(step is other for other in repeated)]
     if lacks_gateway and not works:
-        kept = [step for step in kept if step.facts.get("target") != "api"]
-    elif all(step.key != POD_KEYS["dns"] for step in repeated):
+        return list(dict.fromkeys(step for step in kept if step.facts.get("target") != "api"))
+    if all(step.key != POD_KEYS["dns"] for step in repeated):
         # Only pings, one family or one NIC may be affected.
         kept = [_at_most_warning(step) if step.key == POD_KEYS["gateway"] else step for step in kept]
-    return list(dict.fromkeys(kept))
+    return list(dict.fromkeys(_with_way_out(kept, repeated)))
+
+
+def _with_way_out(kept: Sequence[Finding], repeated: Sequence[Finding]) -> Sequence[Finding]:
+    """Return the steps with one for a lost way out, even if its cause is that of an earlier loss."""
+    if any(step.key == NO_WAY_OUT for step in kept):
+        return kept
+    losses = [as_consequence(step) for step in repeated if step.key == NO_WAY_OUT]
+    return [*kept, *losses[:1]]
+
+
+def as_consequence(loss: Finding) -> Finding:
+    """Return a loss without the cause and the advice that an earlier step has."""
+    return replace(loss, evidence=tr("See the cause above."), next_step="")
 
 
 def _repeated_losses(steps: Sequence[Finding]) -> list[Finding]:

@@ -76,12 +76,15 @@ class PodNeeds:
         is_assumed = given is None or not (given or is_address(self._pod.resolver))
         for server in self._name_servers(given or [self._pod.resolver], traced):
             nic = self._pod.nic_to(server.ips)
-            if not any(_can_send(nic, address) for address in server.ips):
+            if not (has_own_port(nic) and any(map(_is_remote, server.ips))):
                 continue
             query = self._connection("dns", nic, server.key, Protocol.UDP, 53)
+            family = ip_address(server.ips[0]).version if given and self._is_dual_stack(server) else 0
             servers = dns_servers(self._cluster, server, nic)
             backend = servers[0] if len(servers) > MAX_SERVERS and not for_probe else ""
-            yield query._replace(request=replace(query.request, backend=backend), is_assumed=is_assumed)
+            yield query._replace(
+                request=replace(query.request, backend=backend, family=family), is_assumed=is_assumed
+            )
 
     def unread_resolver(self) -> Iterator[Finding]:
         """Yield why the name servers of a pod in a live cluster are not known."""
@@ -120,6 +123,9 @@ class PodNeeds:
             else:
                 yield self._connection("outside", nic, public, Protocol.TCP, 443)._replace(may_probe=False)
 
+    def _is_dual_stack(self, server: Endpoint) -> bool:
+        return any(end.key == server.key and len(end.ips) > 1 for end in self._endpoints)
+
     def _guest_can_send(self, nic: Endpoint, address: str, *, needs_route: bool) -> bool:
         guest = read_or(None, read_guest, current_model(self._cluster), nic) if ":" in address else None
         own = guest.nic_on(nic.lsp) if guest else None
@@ -130,7 +136,7 @@ class PodNeeds:
         services = [end for end in self._endpoints if end.kind == "service"]
         for address in addresses:
             if is_address(address):
-                owners = (end for end in services if address in end.ips)
+                owners = (replace(end, ips=(address,)) for end in services if address in end.ips)
                 yield next(owners, Endpoint("address", address, ips=(address,)))
             elif address == CLUSTER_DNS:
                 yield from filter(None, [cluster_dns(services)])
@@ -172,9 +178,11 @@ def _leaves_by_other_network(model: Model, nic: Endpoint) -> bool:
 
 def _can_send(nic: Endpoint, address: str) -> bool:
     """Return whether a NIC sends its packets for an address into OVN."""
-    if not (has_own_port(nic) and is_plain_address(address)):
-        return False
-    return bool(nic.ip(ip_address(address).version)) and not ip_address(address).is_loopback
+    return has_own_port(nic) and _is_remote(address) and bool(nic.ip(ip_address(address).version))
+
+
+def _is_remote(address: str) -> bool:
+    return is_plain_address(address) and not ip_address(address).is_loopback
 
 
 def _pinged_addresses(cluster: Cluster) -> list[str]:

@@ -46,7 +46,12 @@ from ko_tui.backend.commands.status.tracing import target_backends
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
 from ko_tui.backend.commands.whois.query import Whois, WhoisResult, whois
-from ko_tui.backend.commands.why.connections import NO_WAY_OUT, PATH_NOT_CHECKED, connection_steps
+from ko_tui.backend.commands.why.connections import (
+    NO_WAY_OUT,
+    PATH_NOT_CHECKED,
+    as_consequence,
+    connection_steps,
+)
 from ko_tui.backend.commands.why.needs import PodNeeds, given_name_servers
 from ko_tui.backend.commands.why.records import differing_records
 from ko_tui.backend.commands.why.vm import explain_stopped, with_guest
@@ -391,7 +396,7 @@ def _without_repeats(steps: Sequence[Finding]) -> Iterator[Finding]:
     reasons = {step.facts.get("reason") for step in steps}
     for step in steps:
         if step.key == NO_WAY_OUT and step.facts["reason"] in keys:
-            yield replace(step, evidence=tr("See the cause above."), next_step="")
+            yield as_consequence(step)
         elif not (step.key == ForeignDrop.key and NODE_DIFFERS in reasons):
             yield step
 

@@ -94,7 +94,9 @@ def _last_tests(cluster: Cluster, pod: Pod) -> Sequence[tuple[Probe, int]] | Unr
         return UnreadError.of(error, PINGER, pod.node)
     tests: dict[tuple[str, str, str], tuple[Probe, int]] = {}
     for probe in parse_probes(log.decode("utf-8", "replace")):
-        if probe.time and probe.kind in IN_CLUSTER:
+        if probe.kind == "unsent":  # as when it cannot list its peers: earlier replies no longer count
+            tests = {key: test for key, test in tests.items() if test[0].has_failed or not test[0].address}
+        elif probe.time and probe.kind in IN_CLUSTER:
             key = probe.kind, probe.name, probe.address
             _, failures = tests.get(key, (probe, 0))
             tests[key] = probe, failures + 1 if probe.has_failed else 0

@@ -28,8 +28,8 @@ class PingerProblem(ObservedLoss, frozen=True):
     """The pinger ``pod`` gets no reply from ``address``. ``involved`` names the subjects on that path."""
 
     verdict = Verdict.UNKNOWN
-    effect = N_("Real packets are lost on this path.")
-    advice = N_("Find where they are lost: ko-tui trace {connection}")
+    effect = N_("Real packets were lost on this path in the pinger's last round.")
+    advice = N_("Find where they are lost: ko-tui trace {pod} {address} icmp")
     pod: str
     address: str
     involved: tuple[str, ...]
@@ -93,6 +93,10 @@ class NodeUnreached(PodUnreached, frozen=True):
     key = "pinger.node"
     title = N_("The pinger on {node} cannot reach node {other} ({address})")
     many = N_("Pings from pods to nodes fail on {count} paths")
+
+    def follows_from(self, cause: Problem) -> bool:
+        has_same_tunnel = type(cause) is PodUnreached and cause.nodes == self.nodes
+        return has_same_tunnel or super().follows_from(cause)
 
     def affects(self, path: PacketPath) -> bool:
         return (path.end_nodes[0], path.destination) == (self.subject.node, self.address)

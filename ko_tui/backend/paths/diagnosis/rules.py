@@ -19,7 +19,7 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.doubts import doubts
-from ko_tui.backend.model.facts.ports import BINDINGS
+from ko_tui.backend.model.facts.ports import BINDINGS, known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import add_unread, is_of_problem, unread_finding
 from ko_tui.backend.model.model import Model
@@ -38,7 +38,7 @@ from ko_tui.backend.paths.diagnosis import (
     service_rules,
     subject_rules,
 )
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, TO_ITSELF, Diagnosis
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, TO_ITSELF, Diagnosis, unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
@@ -171,11 +171,24 @@ def decide(
         elif findings[-1].verdict is not Verdict.UNKNOWN:
             findings[-1] = _stale_verdict(model) or findings[-1]
     elif findings[-1].verdict is Verdict.DROPPED and _follows_from_databases(trace, findings[-1]):
-        findings[-1:-1] = _apply_rules([subject_rules.outdated_node], trace, model, errors)
+        findings[-1:-1] = _apply_rules(
+            [subject_rules.outdated_node, _drop_after_commit], trace, model, errors
+        )
     unread: list[Finding] = []
     for error in errors:
         add_unread(unread, error)
     return Diagnosis(tuple(findings)), unread
+
+
+def _drop_after_commit(trace: TracedPacket, model: Model) -> Finding | None:
+    """Doubt a drop that depends on the conntrack state at a router port, where no new lookup restores that."""
+    if trace.last_stage is None or trace.last_stage.stage.name != "ls_out_stateful":
+        return None
+    port = known_bindings(model).ports.get(trace.egress_port)
+    if port is None or port.type != "patch":
+        return None
+    why = tr("The conntrack state differs: the switch clears it on commit, but ovn-trace keeps it.")
+    return unconfirmed_drop(why, tr("List the lookups with --ovs."))
 
 
 def _follows_from_databases(trace: TracedPacket, loss: Finding) -> bool:

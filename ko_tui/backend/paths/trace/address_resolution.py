@@ -36,7 +36,8 @@ class Resolution(NamedTuple):
     def mac(self) -> str:
         """The address in OVN's reply; "" without one."""
         is_answered = self.trace.flows.verdict is Verdict.REPLIED
-        return self.trace.traced.last_packet.get("eth.src", "") if is_answered else ""
+        mac = self.trace.traced.last_packet.get("eth.src", "") if is_answered else ""
+        return "" if mac == self.trace.plan.packet.eth_src else mac  # that of a flooded copy of the request
 
     @property
     def parent_mac(self) -> str:

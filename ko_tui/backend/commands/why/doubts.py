@@ -1,0 +1,73 @@
+"""What a trace that passes does not show about a connection that a pod needs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from ipaddress import ip_address
+
+from ko_tui.backend.commands.why.needs import NeededConnection
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.nodes.pinger import pings_pass_tunnel
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.i18n import join, tr
+
+
+def why_unconfirmed(needed: NeededConnection, result: TraceResult) -> str:
+    """Return the part of the path that cannot be read, and that no real packet has passed; "" if there is none."""
+    return ("" if result.is_end_to_end else _doubt_outside(needed, result)) or _doubt_between_nodes(result)
+
+
+def coverage_notes(needed: NeededConnection, result: TraceResult, *, probe: bool) -> Iterator[str]:
+    """Yield phrases on how far a connection was checked."""
+    if needed.is_assumed:
+        yield tr("assumed to be its name server")
+    elif needed.purpose == "dns" and not needed.nic.vm:
+        yield tr("from its dnsPolicy")
+    if needed.request.backend:
+        yield tr("one server was read")
+    if probe and needed.nic.vm:
+        yield tr("not probed: a probe cannot start in a guest")
+    elif probe:
+        yield tr("probed") if needed.may_probe else tr("not probed: no external address is known")
+    elif result.model.cluster.live and not result.flows.steps:
+        yield tr("only the logical flows were read")
+    elif _doubt_between_nodes(result):
+        yield tr("not tested between the nodes")
+    elif _has_untested_wire(result):
+        yield tr("tunnels as of the pinger's last round")
+
+
+def _doubt_outside(needed: NeededConnection, result: TraceResult) -> str:
+    verdict = result.diagnosis.of_packet
+    if verdict.facts.get("nat_outgoing") is False and not needed.is_physical:
+        return join(" ", (verdict.title, tr("Replies need a route to that address in the physical network.")))
+    if needed.purpose != "dns" or result.plan.destination.kind != "address":
+        return ""
+    address = result.plan.packet.ip_dst
+    if ip_address(address).is_link_local:
+        return tr(
+            "The name server {address} is link-local. Check that NodeLocal DNSCache runs on {node}.",
+            address=address,
+            node=needed.nic.node,
+        )
+    return tr("The name server {address} is outside the cluster. OVN passes the query.", address=address)
+
+
+def _doubt_between_nodes(result: TraceResult) -> str:
+    if not _has_untested_wire(result):
+        return ""
+    if not result.tunnels:
+        return tr("The nodes pass it, but the physical network between them was not tested.")
+    for near, far in sorted(result.tunnels):
+        if not read_or(False, pings_pass_tunnel, result.model, near, far):
+            return tr(
+                "The nodes pass it, but no recent ping of kube-ovn-pinger confirms the tunnel between {near} and "
+                "{far}.",
+                near=near,
+                far=far,
+            )
+    return ""
+
+
+def _has_untested_wire(result: TraceResult) -> bool:
+    return any((step.part, step.kind) == ("wire", "untested") for step in result.flows.steps)
