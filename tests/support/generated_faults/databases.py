@@ -147,15 +147,20 @@ def _southbound(operation: dict[str, Any], *names: str) -> Change:
     def apply(lab: RunningLab, stack: ExitStack) -> None:
         cluster = lab.cluster
         if cluster.northd(0) != "paused":
-            stack.callback(cluster.sync)
-            for index in range(len(NODES)):
-                cluster.pause_northd(index)
-                stack.callback(cluster.pause_northd, index, resume=True)
+            _pause_northd(cluster, stack)
         if central.transact(cluster, cluster.leader("sb"), "sb", [operation])[0].get("count") == 0:
             raise LabFailed("no row matches")
         _wait_for_nodes(cluster)
 
     return Change(f"SB, with ovn-northd paused: {operation}", apply, names, "OVN")
+
+
+def _pause_northd(lab: Lab, stack: ExitStack) -> None:
+    """Pause all instances. The same one becomes active again, since no controller updates the VIP of its Service."""
+    for index in sorted(range(len(NODES)), key=lambda index: lab.northd(index) == "active"):
+        lab.pause_northd(index)
+        stack.callback(lab.sync)
+        stack.callback(lab.pause_northd, index, resume=True)
 
 
 def _wait_for_nodes(lab: Lab) -> None:
