@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing, contextmanager
 from typing import Any
 from unittest import mock
 
@@ -14,6 +15,7 @@ from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status import node_connections
 from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.paths.trace import ofproto
 from ko_tui.errors import ClusterError
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
@@ -99,6 +101,43 @@ def test_equal_priorities_are_no_fault_of_a_node(lab: RunningLab, engine: str, h
         for source in (CLIENT, "default/web-1"):
             keys = dict(alarms(lab, "trace", source, "198.51.100.7", "icmp", "--ovs", "--engine", engine))
             assert "node_differs" not in keys
+
+
+@contextmanager
+def changed_before_openflow(lab: RunningLab, change: str, undo: str) -> Iterator[None]:
+    """Make a change after the logical trace of a DNS query, and before its first ofproto/trace."""
+    run = ofproto._Tracer._run
+    lock = threading.Lock()
+    pending = [changed(lab, change, undo)]
+
+    def change_and_run(tracer: Any, node: str, argv: tuple[str, ...]) -> Any:
+        with lock:
+            if pending and "dst=53" in argv[-1]:
+                stack.enter_context(pending.pop())
+        return run(tracer, node, argv)
+
+    with ExitStack() as stack, mock.patch.object(ofproto._Tracer, "_run", change_and_run):
+        yield
+    assert not pending
+
+
+@pytest.mark.parametrize(
+    "line", [f"why {CLIENT}", f"trace {CLIENT} {DNS}", f"trace {CLIENT} {DNS} --ovs", "status"]
+)
+def test_a_change_during_the_trace_is_no_fault_of_a_node(lab: RunningLab, line: str) -> None:
+    balancer = "ovn-default cluster-udp-loadbalancer"
+    with changed_before_openflow(lab, f"nb: ls-lb-del {balancer}", f"nb: ls-lb-add {balancer}"):
+        answer = run_json(lab, *line.split())
+    assert "node_differs" not in str(answer.document)
+    if line != "status":
+        assert answer.status == 3 and "changed in the SB database" in str(answer.document)
+
+
+def test_an_unrelated_change_hides_no_difference(lab: RunningLab) -> None:
+    with_cookie = MISDIRECT.replace("table=0", "cookie=0x1234,table=0")  # like an old flow of OVN
+    port = "nb: lsp-add ovn-default new -- lsp-set-addresses new '02:00:00:00:00:09 10.16.9.9'"
+    with changed(lab, with_cookie, REDIRECT), changed_before_openflow(lab, port, "nb: lsp-del new"):
+        assert alarms(lab, "why", CLIENT) == [("connection.dns", "node_differs")]
 
 
 def test_openflow_that_differs(lab: RunningLab) -> None:

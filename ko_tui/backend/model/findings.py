@@ -24,6 +24,8 @@ from ko_tui.ovn.verdict import Verdict
 MAX_NAMES = 10  # objects that one finding lists
 MAX_LOGS = 2  # that one finding quotes
 
+UP_TO_GUEST = "is_up_to_guest"  # the fact that settings inside a guest may make up for a problem
+
 
 def finding_of(problem: Problem, namespace: str) -> Finding:
     """Return the finding of one problem. ``namespace`` is that of Kube-OVN, unless the problem has its own."""
@@ -154,6 +156,11 @@ def path_finding(problem: Problem, verdict: Verdict | None, namespace: str) -> F
 def is_of_problem(finding: Finding) -> bool:
     """Return whether a finding is about a subject, and not about a packet itself."""
     return "subject" in finding.facts
+
+
+def is_up_to_guest(finding: Finding) -> bool:
+    """Return whether the effect of a problem depends on the guest of a VM. A certain loss outranks it."""
+    return bool(finding.facts.get(UP_TO_GUEST))
 
 
 def unread_finding(error: UnreadError) -> Finding:

@@ -10,10 +10,11 @@ import pytest
 from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.model.facts.port_bindings import port_bindings
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from tests.support.changed_rows import ChangedCluster
+from tests.support.examples.vms import TAP, make_vm
 from tests.support.ovn_programs import needs_ovn
 from tests.support.problem_examples import patched
 from tests.support.saved import DIGIT_FILE, PEERING_FILE
@@ -296,8 +297,43 @@ def test_missing_route_to_a_peer_has_its_next_hop() -> None:
     assert "169.254.0.1" in diagnosis_of(cluster, FROM_PEER).next_steps[0].text
 
 
-def test_vip_of_a_rule_may_have_the_mac_address_of_its_gateway() -> None:
+def add_vip(cluster: ChangedCluster, mac: str) -> None:
+    port = "front.tenant-b"
+    cluster.nbctl(
+        f"lsp-add ten-b-net {port} -- lsp-set-addresses {port} '{mac} 10.60.0.200' -- "
+        f"lsp-set-options {port} arp_proxy=true"
+    )
+    spec = {"namespace": "tenant-b", "subnet": "ten-b-net", "type": "switch_lb_vip"}
+    cluster.add_object("Vip", {"metadata": {"name": "front"}, "spec": spec})
+
+
+def test_vip_with_the_mac_address_of_its_router() -> None:
     cluster = ChangedCluster(PEERING_FILE)
-    mac = cluster.row("Logical_Router_Port", "ten-b-ten-b-net")["mac"]
-    cluster.nbctl(f"{VIP} -- lsp-set-addresses vip '{mac} 10.60.0.200' -- lsp-set-options vip arp_proxy=true")
-    assert not port_bindings(cluster.session).conflicts
+    add_vip(cluster, cluster.row("Logical_Router_Port", "ten-b-ten-b-net")["mac"])
+    diagnosis = diagnosis_of(cluster, "tenant-b/b1 10.60.0.1 icmp")
+    assert (diagnosis.verdict, diagnosis.reason_key) == ("unknown", "port.shared_address")
+    for title in (diagnosis.headline, Why("tenant-b/b1").run(cluster.session).title):
+        assert "router's MAC" in title and "Vip front" in title
+
+
+def test_port_of_a_vip_is_not_called_a_pod() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    add_vip(cluster, "02:00:00:00:00:01")
+    assert "Vip front" in diagnosis_of(cluster, "tenant-b/b1 10.60.0.200 icmp").headline
+
+
+def test_certain_loss_outranks_a_problem_of_the_guest() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    make_vm(cluster, "tenant-a/a1", TAP)
+    diagnosis = diagnosis_of(cluster, OUT)
+    assert (diagnosis.verdict, diagnosis.reason_key) == ("dropped", "no_route")
+    assert "vm.no_address" in {note.key for note in diagnosis.notes}
+    assert "no_route" in {
+        check.facts.get("reason") for check in Why("vm/tenant-a/a1").run(cluster.session).checks
+    }
+
+
+def test_lost_gateway_does_not_mean_no_network() -> None:
+    cluster = ChangedCluster(PEERING_FILE)
+    cluster.nbctl("lrp-set-enabled ten-b-ten-b-net disabled")
+    assert Why("tenant-b/b1").run(cluster.session).title.startswith("tenant-b/b1 has a ")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import pytest
@@ -13,7 +13,7 @@ from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.commands.why.vm import with_guest
-from ko_tui.backend.model.finding import PASSED, Finding, Report
+from ko_tui.backend.model.finding import PASSED, Finding, Report, Severity
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.model.names.lookup import find_source, find_subject
 from ko_tui.backend.network.ports import guest_problems as problems
@@ -97,6 +97,8 @@ def test_unread_network_data_raises_no_alarm(cluster: ChangedCluster, data: dict
         ({"interface": {"binding": {"name": "own"}}}, "vm.binding"),
         ({"network": "net1"}, "vm.not_plugged"),
         ({"network": "vlan7"}, "vm.other_network"),
+        ({}, "vm.not_confirmed"),
+        ({"status": {"ipAddress": "10.16.0.13"}}, "vm.not_confirmed"),
         ({"status": AGENT}, "vm.no_lease"),
         ({"interface": {"state": "absent"}}, "vm.unread"),
     ],
@@ -145,7 +147,7 @@ def test_multus_default_network_has_the_default_route(cluster: ChangedCluster) -
     )
     why = Why(f"vm/{ATTACHED}").run(cluster.session)
     assert [bool(check.facts["router"]) for check in why.checks if check.key == "vm.settings"] == [True]
-    assert why.ok
+    assert doubts_and_faults(why.checks) == ["vm.not_confirmed"]
 
 
 def findings(cluster: ChangedCluster, pod: str = PLAIN) -> dict[str, Finding]:
@@ -184,7 +186,7 @@ def test_missing_options_are_named(cluster: ChangedCluster) -> None:
 def test_connections_use_only_the_offered_family(cluster: ChangedCluster) -> None:
     make_vm(cluster)
     why = Why(f"vm/{PLAIN}").run(cluster.session)
-    assert why.ok
+    assert doubts_and_faults(why.checks) == ["vm.not_confirmed"]
     assert not any("::" in check.evidence for check in why.checks if check.key == "pod.traced")
 
 
@@ -275,3 +277,20 @@ def test_only_a_vm_counts_as_migrating(cluster: ChangedCluster) -> None:
     options = ["map", [["requested-chassis", f"{NODE},{OTHER}"]]]
     cluster.set_south("Port_Binding", f'logical_port="{PORT}"', options=options, up=False)
     assert problem_types(cluster) == [NotUp]
+
+
+@pytest.mark.parametrize("source", [{}, AGENT])
+def test_only_the_agent_confirms_an_offer(cluster: ChangedCluster, source: dict[str, Any]) -> None:
+    make_vm(cluster, status=source | {"ipAddress": "10.16.0.13"})
+    title = with_guest(cluster.session, nic_of(cluster).endpoint, Report("It is OK.", [])).title
+    assert title.endswith("is OK." if source else "The guest was not read.")
+
+
+def test_certain_loss_decides_the_headline(cluster: ChangedCluster) -> None:
+    make_vm(cluster, PLAIN, TAP)
+    loss = Finding(Severity.WARNING, "connection.outside", "lost")
+    assert with_guest(cluster.session, nic_of(cluster).endpoint, Report("Lost.", [loss])).title == "Lost."
+
+
+def doubts_and_faults(checks: Iterable[Finding]) -> list[str]:
+    return [check.key for check in checks if check.severity not in (*PASSED, Severity.INFO)]

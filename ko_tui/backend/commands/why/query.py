@@ -59,7 +59,13 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
-from ko_tui.backend.model.findings import add_unread, cluster_findings, finding_of, noting_unread
+from ko_tui.backend.model.findings import (
+    add_unread,
+    cluster_findings,
+    finding_of,
+    is_up_to_guest,
+    noting_unread,
+)
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_subject, inventory_in, inventory_on
 from ko_tui.backend.model.names.pod_lookup import workload_pods
@@ -70,7 +76,6 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
-from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
@@ -80,7 +85,7 @@ from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
-from ko_tui.backend.network.ports.rows import Missing
+from ko_tui.backend.network.ports.rows import Missing, gateway_conflicts
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.selected_pods import why_empty
 from ko_tui.backend.network.subjects import service_subjects
@@ -351,7 +356,7 @@ def _other_problems(
 
 
 def _object_findings(model: Model, nics: Sequence[Endpoint]) -> list[Finding]:
-    """Return the problems of a pod's annotations and addresses."""
+    """Return the problems of a pod's annotations, addresses and gateways."""
     problems: list[Problem] = []
     unread: list[Finding] = []
     with noting_unread(unread):
@@ -359,6 +364,7 @@ def _object_findings(model: Model, nics: Sequence[Endpoint]) -> list[Finding]:
             for check in (check_features, check_applied_subnets, check_own_subnets):
                 problems += check(model, Outlier.of(pod), pod)
         problems += (problem for nic in nics for problem in shared_addresses(model, nic))
+        problems += (problem for nic in nics for problem in gateway_conflicts(model, nic.lsp))
     return [*(finding_of(problem, model.namespace) for problem in problems), *unread]
 
 
@@ -438,7 +444,7 @@ def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     """Return the verdict on a pod that has been set up; "" if it has no problem."""
     problems = [check for check in checks if check.severity in (Severity.CRITICAL, Severity.WARNING)]
     if problems:
-        return _problem_title(nic, problems, checks)
+        return _problem_title(nic, min(problems, key=is_up_to_guest))
     if unknown := next((check for check in checks if check.severity is Severity.UNKNOWN), None):
         return (
             _unverified_title(nic, checks)
@@ -449,13 +455,7 @@ def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     return tr("{pod}: {cause}", pod=nic.key, cause=policy.title) if policy else _unverified_title(nic, checks)
 
 
-def _problem_title(nic: Endpoint, problems: Sequence[Finding], checks: Sequence[Finding]) -> str:
-    cause = problems[0]
-    has_some_network = nic.attached or any(
-        check.facts.get("outcome") in (Outcome.DELIVERED, Outcome.ALLOWED) for check in checks
-    )
-    if not has_some_network and any(problem.key == POD_KEYS["gateway"] for problem in problems):
-        return failure_headline(nic, cause)
+def _problem_title(nic: Endpoint, cause: Finding) -> str:
     for target, phrase in TARGET_PHRASES.items():
         if cause.key == POD_KEYS[target]:
             return headline(

@@ -11,13 +11,13 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS, Pod
 from ko_tui.backend.access.kinds.vms import VirtualMachine
 from ko_tui.backend.commands.why.vm_lifecycle import address_history, lifecycle_findings
-from ko_tui.backend.commands.why.vm_notes import guest_notes
+from ko_tui.backend.commands.why.vm_notes import NOT_CONFIRMED, guest_notes
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import findings_of
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.ports import binding
 from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
-from ko_tui.backend.model.findings import add_unread, finding_of, noting_unread, pod_finding
+from ko_tui.backend.model.findings import add_unread, finding_of, is_up_to_guest, noting_unread, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.outcome import Outcome
@@ -54,6 +54,8 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
     model = current_model(cluster)
     parts = (_lifecycle_findings, _guest_findings, _problem_findings)
     own = [finding for part in parts for finding in findings_of(part, model, nic)]
+    if any(check.key != NOT_CONFIRMED and RANK[check.severity] < RANK[Severity.INFO] for check in own):
+        own = [check for check in own if check.key != NOT_CONFIRMED]
     titles = {check.title for check in own if check.severity not in PASSED}
     of_pod = [
         check for check in report.checks if check.title not in titles and not _is_other_pod_ip(nic, check)
@@ -63,6 +65,8 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
         key=lambda check: (
             check.severity not in PASSED,
             check.severity is Severity.INFO,
+            check.key == NOT_CONFIRMED,
+            is_up_to_guest(check),
             check.key.startswith("connection."),
         )
     )
@@ -72,7 +76,14 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
 
 def _headline(nic: Endpoint, checks: Sequence[Finding], own: Sequence[Finding]) -> str:
     """Return the verdict on a VM; "" if that on its pod stands."""
-    worst = min(checks, key=lambda each: (RANK[each.severity], each.key == _IPV4_ONLY, _is_symptom(each)))
+    worst = min(
+        checks,
+        key=lambda each: (
+            RANK[each.severity],
+            each.key in (_IPV4_ONLY, NOT_CONFIRMED),
+            each.key == "pod.unverified",
+        ),
+    )
     if worst.severity in PASSED or not (worst.key.startswith("vm.") or worst in own):
         return ""
     if worst.key == _IPV4_ONLY:
@@ -82,13 +93,9 @@ def _headline(nic: Endpoint, checks: Sequence[Finding], own: Sequence[Finding]) 
         return join(
             " ", (tr("{name} may have static settings, which were not checked.", name=_name(nic)), sentence)
         )
-    if worst.severity is Severity.INFO:
+    if worst.severity is Severity.INFO or worst.key == NOT_CONFIRMED:
         return join(" ", (tr("{name} is set up.", name=_name(nic)), sentence))
     return sentence
-
-
-def _is_symptom(finding: Finding) -> bool:
-    return finding.key == "pod.unverified" or finding.key.startswith("connection.")
 
 
 def _problem_findings(model: Model, nic: Endpoint) -> list[Finding]:

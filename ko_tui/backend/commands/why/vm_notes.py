@@ -8,14 +8,16 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, has_port
 from ko_tui.backend.access.kinds.vms import VmDefinition
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.vms.guest import Guest, vm_definition
+from ko_tui.backend.model.vms.guest import Guest, GuestNic, reported_addresses, vm_definition
 from ko_tui.i18n import tr
 
+NOT_CONFIRMED = "vm.not_confirmed"
 _GUEST_SETTINGS = ("ip_address", "mac_address", "logical_switch", "ip_pool", "security_groups", "port_vips")
 
 
 def guest_notes(model: Model, guest: Guest) -> Iterator[Finding]:
     """Yield the findings about a running VM. Raises ClusterError."""
+    yield from _unconfirmed_addresses(guest)
     yield from _failed_migration(guest)
     yield from _default_routes(guest)
     ports = [nic.port for nic in guest.nics if nic.port]
@@ -25,6 +27,30 @@ def guest_notes(model: Model, guest: Guest) -> Iterator[Finding]:
     # KubeVirt copies the annotations of the template to the instance.
     annotations = definition.spec.template.metadata.annotations if definition else guest.vm.annotations
     yield from _other_providers(annotations, ports)
+
+
+def _unconfirmed_addresses(guest: Guest) -> Iterator[Finding]:
+    """Yield the NICs whose address no guest agent reports. An offer does not show that the guest has taken it."""
+    names = [nic.name for nic in guest.nics if nic.port and not _is_confirmed(guest, nic, nic.port)]
+    if names:
+        yield Finding(
+            Severity.UNKNOWN,
+            NOT_CONFIRMED,
+            tr("The guest was not read"),
+            tr("no guest agent reports an address for these NICs: {names}", names=", ".join(names)),
+            tr("The addresses above are assigned or offered. The guest may not have configured them."),
+            tr("Check in the guest that each NIC is up and has its address: ip address"),
+            facts={"interfaces": names},
+        )
+
+
+def _is_confirmed(guest: Guest, nic: GuestNic, port: Endpoint) -> bool:
+    """Return whether the guest agent reports an address on a NIC, or that of its port on a bridge or a bond."""
+    for status in guest.vm.status.interfaces:
+        addresses = {*reported_addresses([status], 4), *reported_addresses([status], 6)}
+        if status.is_from_agent and addresses and (status == nic.status or addresses.intersection(port.ips)):
+            return True
+    return False
 
 
 def _failed_migration(guest: Guest) -> Iterator[Finding]:

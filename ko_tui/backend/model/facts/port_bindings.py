@@ -50,7 +50,6 @@ class PortBinding(Struct, frozen=True, gc=False):
     tag: int = 0  # its VLAN
     any_address: bool = False  # it also gets packets for unknown addresses
     is_down: bool = False  # up=false
-    is_proxy: bool = False  # arp_proxy: a Vip of type switch_lb_vip, which is given its gateway's MAC address
 
     @property
     def needs_node(self) -> bool:
@@ -209,8 +208,7 @@ class PortBindings:
         """Return the switch and each address for which a port replies to ARP. For a virtual port, a parent does."""
         claims = []
         if port.type == "":
-            mac = "" if port.is_proxy else port.mac
-            claims = [(port.datapath, address) for address in (*port.addresses, mac) if address]
+            claims = [(port.datapath, address) for address in (*port.addresses, port.mac) if address]
         if port.peer and (switch := self._datapath_of(port.peer)) and port.is_router_port:
             claims += [(switch, address.partition("/")[0]) for address in (port.mac, *port.addresses)]
         return claims
@@ -358,7 +356,6 @@ def _with_options(binding: PortBinding, options: Mapping[str, str]) -> PortBindi
         parents=_list_option(options, "virtual-parents"),
         hosts=_list_option(options, "requested-chassis"),
         network=options.get("network_name", ""),
-        is_proxy="arp_proxy" in options,
     )
 
 

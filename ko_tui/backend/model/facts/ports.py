@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
+from itertools import accumulate
 
 from ko_tui.backend.access.cluster.connection import ROWS_AGE
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint, node_endpoint, pod_endpoints
@@ -17,7 +18,7 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, scheduled_seconds
 from ko_tui.backend.model.facts.pod_events import needs_address, pending_pods, waits_for_kubelet
 from ko_tui.backend.model.facts.port_bindings import PortBinding, PortBindings, port_bindings
-from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_port, receiver
 from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.errors import ClusterError
@@ -28,6 +29,8 @@ ROUTER_PORTS = "Logical_Router_Port"
 ROWS_MAX_AGE = 60.0  # seconds for which rows are cached, unless a change of their database is seen
 MAX_EVENT_LOOKUPS = 5  # pending pods whose events are read
 EVENT_MAX_AGE = 120.0  # seconds
+_VIP_PORTS: Index[str] = Index("Vip", lambda vip: ((f"{vip.name}.{vip.spec.namespace}", vip.name),))
+"""The name of each Vip's port, without the provider that may follow. The namespace can be empty."""
 
 
 @fact(BINDINGS)
@@ -65,8 +68,16 @@ def address_conflicts(model: Model) -> Mapping[str, Mapping[str, tuple[str, ...]
     return conflicts
 
 
+def vip_of_port(model: Model, port: str) -> str:
+    """Return the name of the Vip that has a logical port, or "". Raises UnreadError."""
+    prefixes = accumulate(port.split("."), "{}.{}".format)
+    return next((name for prefix in prefixes for name in model.lookup(_VIP_PORTS, prefix)), "")
+
+
 def _owner_name(model: Model, port: str) -> str:
-    """Return the pod or VM behind a port as it is typed in commands; otherwise the name of the port."""
+    """Return the Vip behind a port, or its pod or VM as it is typed in commands; otherwise the name of the port."""
+    if all_bindings(model).is_unbound(port) and (vip := read_or("", vip_of_port, model, port)):
+        return f"Vip {vip}"
     owner = owner_of_port(model.cluster, port)
     if owner is None or owner.kind not in ("Pod", "VirtualMachine"):
         return port

@@ -6,6 +6,7 @@ from collections.abc import Hashable
 from typing import ClassVar
 
 from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.findings import UP_TO_GUEST
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_
@@ -44,7 +45,12 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
 
     def facts(self) -> dict[str, object]:
         port = self.subject.endpoint
-        return super().facts() | {"vm": self.label, "subnet": port.switch, "provider": port.provider}
+        return super().facts() | {
+            "vm": self.label,
+            "subnet": port.switch,
+            "provider": port.provider,
+            UP_TO_GUEST: self.verdict is not Verdict.DROPPED,
+        }
 
     def affects(self, path: PacketPath) -> bool:
         if self.family and not in_family([path.destination], self.family):

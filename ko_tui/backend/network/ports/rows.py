@@ -12,6 +12,7 @@ from ko_tui.backend.model.facts.ports import (
     ROUTER_PORTS,
     SWITCH_PORTS,
     address_conflicts,
+    all_bindings,
     binding,
     disabled_ports,
 )
@@ -130,6 +131,15 @@ class LeftoverAddress(SharedAddress, frozen=True):
     pod: str
 
 
+class SharedRouterMac(SharedAddress, frozen=True):
+    title = N_("The router's MAC address {address} is on several ports: {owners}")
+    effect = N_("A node may send the packets for the gateway to the other port, where they are lost.")
+    advice = N_(
+        "Kube-OVN gives that MAC address to a Vip of type switch_lb_vip. To avoid such a Vip, use an address outside "
+        "of the subnet for the SwitchLBRule."
+    )
+
+
 @Nic.check
 def check_exists(model: Model, nic: Nic) -> Iterator[Problem]:
     """Check that the southbound database has the port, with the MAC address of its pod, VM or node."""
@@ -155,8 +165,19 @@ def check_enabled(model: Model, port: Port) -> Iterator[Problem]:
 def check_addresses(model: Model, port: Port) -> Iterator[Problem]:
     """Check that no other port of the switch has one of its IP or MAC addresses."""
     for address, owners in address_conflicts(model).get(port.port, {}).items():
+        rows = filter(None, (binding(model, owner) for owner in owners))
+        if any(row.is_router_port and row.mac == address for row in rows):
+            yield SharedRouterMac(port, address, owners)
+            continue
         gone = next((owner for owner in owners if _is_deleted_pod(model, owner)), "")
         yield LeftoverAddress(port, address, owners, gone) if gone else SharedAddress(port, address, owners)
+
+
+def gateway_conflicts(model: Model, port: str) -> Iterator[Problem]:
+    """Yield the addresses that the router on the switch of a port shares with a third port. Raises UnreadError."""
+    conflicts = address_conflicts(model)
+    if conflicts and port not in conflicts and (gateway := all_bindings(model).gateway(port, "")):
+        yield from check_addresses(model, Port.named(gateway.name))
 
 
 def _is_deleted_pod(model: Model, owner: str) -> bool:

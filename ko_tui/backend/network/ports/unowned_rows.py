@@ -6,13 +6,13 @@ Source: Kube-OVN 1.14 to 1.16, markAndCleanLSP in pkg/controller/gc.go.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import accumulate
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.ovn_nat import OvnEip
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.facts.ports import vip_of_port
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
@@ -27,8 +27,6 @@ from ko_tui.ovn.ovsdb.rows import Row
 _QUERIER = "mcast-querier."  # followed by the name of its Subnet
 _KEPT_FOR = ("VirtualMachine", "StatefulSet")  # a stopped VM and a pod that is recreated keep their port
 _NODE_NAMES: Index[bool] = Index("Node", lambda node: ((node.name, True),))
-_VIP_PORTS: Index[bool] = Index("Vip", lambda vip: ((f"{vip.name}.{vip.spec.namespace}", True),))
-"""The name of each Vip's port, without the provider that may follow. The namespace can be empty."""
 
 
 class UnownedPort(Difference, frozen=True):
@@ -87,7 +85,7 @@ def _has_other_owner(model: Model, name: str, pod: str) -> bool:
         return True
     if pod and model.object(Pod, pod):  # the port is written before the annotations
         return True
-    if any(model.lookup(_VIP_PORTS, prefix) for prefix in accumulate(name.split("."), "{}.{}".format)):
+    if vip_of_port(model, name):
         return True
     owners = (
         (OvnEip, name),

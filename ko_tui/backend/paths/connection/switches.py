@@ -28,6 +28,7 @@ from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import may_take_equal_flow, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, is_foreign, read_lookups
+from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.explain.model import PathStep
@@ -246,6 +247,8 @@ def _check_end(leg: TraceResult, trace: DatapathTrace) -> None:
     if not (changes or _is_certain(leg, trace)):
         why = next(iter(trace.notes), tr("it depends on conntrack or on a hash"))
         raise PathEnds(PathStep("openflow", place, tr("not read: {why}", why=why), "unread"))
+    if why := why_outdated(leg, trace):
+        raise PathEnds.unread("openflow", place, why)
     ends = tr("the packet is changed to {fields}", fields=changes) if changes else last.end_text
     raise PathEnds.by("openflow", place, ends, _difference(leg, trace, ends))
 

@@ -20,8 +20,8 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.ports import BINDINGS
-from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import add_unread, is_of_problem, unread_finding
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.findings import add_unread, is_of_problem, is_up_to_guest, unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import SEVERITY_OF, verdict_finding
 from ko_tui.backend.model.unread import SkippedError, UnreadError
@@ -160,7 +160,16 @@ def decide(
     A rule that crashes gives a note: see ``collecting_crashes``.
     """
     errors = list(trace.observed.unread)
-    findings = list(_apply_rules(rules or RULES, trace, model, errors))
+    remaining = iter(rules or RULES)
+    findings = list(_apply_rules(remaining, trace, model, errors))
+    if is_up_to_guest(findings[-1]):
+        later = list(_apply_rules(remaining, trace, model, errors))
+        if any(finding.verdict is Verdict.DROPPED for finding in later):
+            findings[-1:] = [
+                *later[:-1],
+                replace(findings[-1], severity=Severity.WARNING, verdict=None),
+                later[-1],
+            ]
     if findings[-1].verdict not in (Verdict.DROPPED, Verdict.PARTLY) and findings[-1].key != TO_ITSELF:
         errors += trace.checked[model].errors if model in trace.checked else ()
         failed = next(

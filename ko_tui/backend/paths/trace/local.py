@@ -8,15 +8,18 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.facts.ports import known_bindings, vip_of_port
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import check_port, known_names
 from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
 from ko_tui.backend.paths.diagnosis.model import TIE
 from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan, TraceResult
@@ -25,10 +28,12 @@ from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.verdict import headline, main_outcome
-from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import UNBOUND, Trace
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import CompiledFlow
@@ -92,6 +97,7 @@ def run_local(
         duration_ms=(time.monotonic() - started) * 1000,
         engine="local",
         connections=simulation.tracker,
+        simulation=simulation,
         steps=(as_printed.steps, simulation.steps) if is_corrected else (simulation.steps,),
     )
 
@@ -120,7 +126,13 @@ def simulate_verdict(
     _apply_bindings(plan, trace, model)
     flows = _summarize_flows(plan, trace, simulation.stages(), model)
     return TraceResult.diagnosed(
-        plan, flows, model, engine="local", connections=simulation.tracker, steps=(simulation.steps,)
+        plan,
+        flows,
+        model,
+        engine="local",
+        connections=simulation.tracker,
+        steps=(simulation.steps,),
+        simulation=simulation,
     )
 
 
@@ -131,7 +143,7 @@ def _summarize_flows(
     if trace.verdict is Verdict.DELIVERED:
         return ExplainedTrace(trace, trace.verdict, "", stages=stages, outcomes=trace.outcomes)
     outcome = main_outcome(trace)
-    names = known_names(model.cluster, plan.source, plan.destination)
+    names = _object_names(plan, trace, model)
     reason = reason_text(outcome, stages, names) if outcome is not None else ""
     title = headline(trace, outcome, outcome.decided if outcome is not None else None, reason, names)
     return ExplainedTrace(trace, trace.verdict, title, reason=reason, stages=stages, outcomes=trace.outcomes)
@@ -140,8 +152,16 @@ def _summarize_flows(
 def explain_flows(plan: TracePlan, trace: Trace, model: Model, *, backend: str) -> ExplainedTrace:
     """Correct a trace by the port bindings, and explain it. ``backend`` is the ``--lb-dst`` that it was made with."""
     _apply_bindings(plan, trace, model)
-    names = known_names(model.cluster, plan.source, plan.destination)
+    names = _object_names(plan, trace, model)
     return explain_trace(trace, names=names, backend=backend, with_texts=model.cluster.explains_stages)
+
+
+def _object_names(plan: TracePlan, trace: Trace, model: Model) -> ObjectNames:
+    """Return the names for a trace. An unbound port that is named like that of a pod may belong to a Vip."""
+    names = known_names(model.cluster, plan.source, plan.destination)
+    unbound = (end.port for end in trace.outcomes if end.reason == UNBOUND and end.port not in names.ports)
+    vips = {port: ObjectRef("Vip", vip) for port in unbound if (vip := read_or("", vip_of_port, model, port))}
+    return replace(names, ports={**names.ports, **vips}) if vips else names
 
 
 def _apply_bindings(plan: TracePlan, trace: Trace, model: Model) -> None:

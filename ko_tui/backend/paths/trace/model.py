@@ -42,6 +42,7 @@ from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.packet import BROADCAST, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
+from ko_tui.ovn.simulate.simulator import Simulation
 from ko_tui.ovn.verdict import Verdict
 
 
@@ -166,6 +167,7 @@ class TraceResult(Struct, frozen=True, dict=True):
     return_path: ReturnPath | None = None  # the reply, if that was traced
     connections: Tracker | None = None  # conntrack after the packet, if that was simulated
     steps: tuple[Sequence[SimulatedStep], ...] = ()  # the tables visited, for each simulation
+    simulation: Simulation | None = None  # of ``flows``; None if only ovn-trace gave them
     balanced: Sequence[str] = ()  # the endpoints of the Service, if the traced packet does not show them
     continued: Continuation | None = None
     choices: tuple[ServiceEndpoint, ...] = ()  # of a Service with several endpoints

@@ -37,6 +37,7 @@ from ko_tui.backend.paths.trace.ofproto_passes import (
     read_lookups,
     tunnelled_copies,
 )
+from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.backend.paths.trace.recorded import HOW_TO_RECORD, has_whole_path
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
@@ -68,13 +69,23 @@ class NoTraceInTime(NoDatapathTrace):
 
 
 def trace_requested_datapath(cluster: Cluster, result: TraceResult, cancel: Cancel) -> DatapathTrace:
-    """Return :func:`trace_datapath`. Raises NoDatapathTrace for a connection that a snapshot has not recorded."""
+    """Return :func:`trace_datapath`, without the differences from an outdated trace.
+
+    Raises NoDatapathTrace for a connection that a snapshot has not recorded.
+    """
     if not has_whole_path(cluster, result.plan):
         raise NoDatapathTrace(
             tr("ofproto/trace needs a live cluster, or a recording of this connection."),
             tr(HOW_TO_RECORD, line=result.plan.request.line(), options=""),
         )
-    return trace_datapath(cluster, result, cancel=cancel)
+    trace = trace_datapath(cluster, result, cancel=cancel)
+    if trace.findings and (why := why_outdated(result, trace)):
+        passes = [
+            replace(each, lookups=[replace(lookup, fit="", fit_reason="") for lookup in each.lookups])
+            for each in trace.passes
+        ]
+        return DatapathTrace(passes, why, commands=trace.commands)
+    return trace
 
 
 def trace_datapath(
