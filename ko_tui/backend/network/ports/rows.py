@@ -166,7 +166,8 @@ def check_addresses(model: Model, port: Port) -> Iterator[Problem]:
     """Check that no other port of the switch has one of its IP or MAC addresses."""
     for address, owners in address_conflicts(model).get(port.port, {}).items():
         rows = filter(None, (binding(model, owner) for owner in owners))
-        if any(row.is_router_port and row.mac == address for row in rows):
+        has_vip = any(owner.startswith("Vip ") for owner in owners)
+        if has_vip and any(row.is_router_port and row.mac == address for row in rows):
             yield SharedRouterMac(port, address, owners)
             continue
         gone = next((owner for owner in owners if _is_deleted_pod(model, owner)), "")
