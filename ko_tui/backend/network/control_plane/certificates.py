@@ -71,7 +71,7 @@ class SeveralCas(Problem, frozen=True):
     key = "certificate.several_cas"
     severity = Severity.INFO
     title = N_("The expiry of OVN's CA was not checked: its file has several certificates")
-    effect = N_("There is no warning before the CA in use expires.")
+    effect = N_("The CA in use may expire without a warning.")
     advice = N_(
         "Read their dates: kubectl exec -n {namespace} {pod} -- openssl storeutl -noout -text /var/run/tls/cacert"
     )

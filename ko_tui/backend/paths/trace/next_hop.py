@@ -198,7 +198,7 @@ def _unowned_address(
                 end=destination.key,
                 switch=switch,
             ),
-            tr("Use an address outside of the subnet, or reserve it with a Vip of type switch_lb_vip."),
+            tr("Use an address outside of the subnet."),
         )
     return NoDestinationMacError(
         tr(
