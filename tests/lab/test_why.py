@@ -65,6 +65,7 @@ def test_pods_shows_the_cause_that_why_has(
     state: str,
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.commands.pod_states.missing_steps.GRACE_SECONDS", 0)
+    monkeypatch.setattr("ko_tui.backend.commands.pod_states.pod_network.GRACE_SECONDS", 0)
     undo(pod)
     (row,) = json.loads(line(pod.lab, "pods", f"~^{pod.key}$", "--json").out)["pods"]
     assert row["check"] == state

@@ -106,7 +106,7 @@ def _change_row(change: ObjectChange, now: float, width: int) -> Line:
     _, *description = change_line(replace(change, commands=[], writer=""), now)
     when = moment_text(change.time, now)
     short = when[5:-3] if len(when) > LABEL else when[:-3]  # without the year and the seconds
-    author: Piece = (f"  {tr('by hand')}", "warn") if change.commands else ("", "")
+    author: Piece = (f"  {tr('by nbctl')}", "warn") if change.commands else ("", "")
     writer: Piece = (f"  {one_line(change.writer)}" if change.writer and not change.commands else "", "dim")
     return [*fitted([(f"{short}  ", "dim"), *description, writer], width - cell_len(author[0])), author]
 

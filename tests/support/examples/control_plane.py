@@ -18,6 +18,7 @@ from ko_tui.backend.network.control_plane import (
     components,
     controller,
     disks,
+    empty_database,
     growth,
     invalid_rows,
     leaders,
@@ -161,7 +162,15 @@ def _change_southbound(cluster: ChangedCluster) -> None:
     cluster.set_south("Port_Binding", "logical_port=server.default", mac="02:00:00:00:00:77")
 
 
+def empty_northbound(cluster: ChangedCluster) -> None:
+    """Delete all switches and routers, after the controller has set up a subnet."""
+    cluster.patch_object("Subnet", "join", status={"conditions": [{"type": "Ready", "status": "True"}]})
+    tables = ("Logical_Switch", "Logical_Router")
+    cluster.transact(*({"op": "delete", "table": table, "where": []} for table in tables))
+
+
 EXAMPLES = [
+    Example(empty_database.EmptyNorthbound, "northbound rows", empty_northbound),
     Example(raft_quorum.NoServer, NB, _output(_STATUS, _STOPPED, *ALL)),
     Example(raft_quorum.NoLeader, NB, _output(_STATUS, _STOPPED, LEADER)),
     Example(raft_quorum.NoQuorum, NB, _lose_quorum),

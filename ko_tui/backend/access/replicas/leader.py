@@ -327,8 +327,7 @@ def _containers_stopped(pods: Sequence[Pod]) -> ComponentNotFoundError:
     pod = pods[0]
     return ComponentNotFoundError(
         tr(
-            "None of the {count} ovn-central pods is running: {name} is in {state}.",
-            count=len(pods),
+            "No ovn-central pod is running. {name}: {state}.",
             name=pod.name,
             state=why_not_running(pod.raw),
         ),

@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS
-from ko_tui.backend.commands.pod_states.pod_network import brief_step, pod_network
+from ko_tui.backend.commands.pod_states.pod_network import GRACE_SECONDS, brief_step, pod_network
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.facts.clock import scheduled_seconds
@@ -17,8 +17,6 @@ from ko_tui.backend.model.finding import PASSED, Finding
 from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.network.subnets.refusals.subject import MAX_EXPLAINED, workloads_in_turn
 from ko_tui.errors import KoError
-
-GRACE_SECONDS = 10.0  # the time that a pod may be on its node without a network
 
 
 def missing_steps(cluster: Cluster, endpoints: Iterable[Endpoint]) -> dict[str, Finding]:

@@ -28,6 +28,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import NODES, PODS, NotFoundError
 from ko_tui.backend.commands.pod_states.address_use import explain_shortage
+from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -35,6 +36,7 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.clock import scheduled_seconds
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.pod_events import PULLING, last_kubelet_event, waits_for_kubelet
 from ko_tui.backend.model.facts.pod_messages import ComponentMessages, log_tail
@@ -44,8 +46,10 @@ from ko_tui.backend.model.findings import PodFinding, finding_of, in_brief, pod_
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.network.control_plane.empty_database import check_contents
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.daemon_errors import with_pod_log
-from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.conditions import not_ready
 from ko_tui.backend.network.nodes.daemons import DatabaseUnreachable
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.binding import (
@@ -74,6 +78,7 @@ from ko_tui.i18n import N_, english, join, tr
 from ko_tui.ovn.explain.logs.messages import kube_ovn_message, parse_line
 
 IPS = IP.resource
+GRACE_SECONDS = 10.0  # the time that a pod may be on its node without a network
 _REFUSABLE_STEPS = (Missing.key, "pod.written")
 _PLUGIN_STEPS = (Unbound.key, NotUp.key, "pod.started")
 _BLAMED_SUBNET_FACTS = {UnusableSubnet.key: "subnet", SubnetFull.key: "name"}  # by the key of a cause
@@ -101,6 +106,7 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
             tr("{text}.", text=title),
             [Finding(Severity.INFO, "pod.outside", title, why, "", advice, facts={"name": nic.key})],
         )
+    is_new = not pod.ip and 0 < scheduled_seconds(cluster, pod) < GRACE_SECONDS
     done: dict[Finding, Finding] = {}  # by the step without its facts: some are the same for every NIC
     messages = {component: ComponentMessages(cluster, component, pod) for component in (CONTROLLER, CNI)}
     try:
@@ -110,6 +116,8 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
                 if component and not isinstance(step, Crash):
                     explained = run_check(_explained, cluster, pod, component, step, messages[component])
                     failed = [step, explained] if isinstance(explained, Crash) else explained
+                if is_new and failed[0] == step and step.key in (*_REFUSABLE_STEPS, *_PLUGIN_STEPS):
+                    failed = [_still_starting(step)]
                 cause = _rated_for_pod(failed[0])
                 return Report(
                     failure_headline(nic, cause),
@@ -120,6 +128,22 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
         step = _unreadable_step(pod, error)
         return Report(failure_headline(nic, step), [*done.values(), step])
     return Report(tr("The network of {pod} is OK.", pod=nic.key), list(done.values()))
+
+
+def _still_starting(step: Finding) -> Finding:
+    """Return a missing step of a new pod, for which no cause was found, as unknown."""
+    title = tr("it was scheduled only seconds ago")
+    advice = tr("Check again in a few seconds.")
+    return Finding(Severity.UNKNOWN, RowState.STARTING.key, title, step.title, next_step=advice)
+
+
+def containers_step(cluster: Cluster, nic: Endpoint) -> Finding:
+    """Return why a pending pod that has been connected is not checked further."""
+    pod = read_or(None, current_model(cluster).object, Pod, nic.pod_key)
+    advice = tr(StartFailed.advice, namespace=nic.namespace, name=nic.name)
+    state = why_not_running(pod.raw) if pod else ""
+    title = tr("its containers have not started")
+    return Finding(Severity.UNKNOWN, RowState.CONTAINERS.key, title, state, next_step=advice)
 
 
 def _rated_for_pod(cause: Finding) -> Finding:
@@ -198,6 +222,8 @@ def failure_headline(nic: Endpoint, cause: Finding) -> str:
     nic = next((other for other in nic.attached if other.key == cause.object), nic)
     if cause.severity is Severity.UNKNOWN:
         return headline(nic, tr("The network of {pod} could not be checked", pod=nic.key), cause)
+    if "foreign_address" in cause.facts:
+        return headline(nic, tr("{pod} is not connected to OVN", pod=nic.key), cause)
     return headline(nic, tr("{pod} has no network", pod=nic.key), cause)
 
 
@@ -282,10 +308,7 @@ def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
         )
     if node.is_ready or pod.ip:  # a pod that runs keeps its network without the kubelet
         return passed_step("pod.node", tr("Scheduled"), nic.node, node=nic.node)
-    ready = node.condition("Ready")
-    return pod_finding(
-        NotReady(NodeSubject.named(nic.node), ready.message if ready else ""), cluster.namespace
-    )
+    return pod_finding(not_ready(NodeSubject.named(nic.node), node.condition("Ready")), cluster.namespace)
 
 
 def _annotations(pod: Pod, nic: Endpoint) -> dict[str, str]:
@@ -385,7 +408,9 @@ def _explained(
         return [replace(pod_finding(problem, cluster.namespace), severity=Severity.WARNING)]
     steps = [step]
     model = current_model(cluster)
-    if step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
+    if step.key == Missing.key and (loss := read_or([], _database_loss, model, pod, messages)):
+        steps = loss
+    elif step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
         steps = read_or([], _refusal_steps, model, pod, messages.errors) or steps
     elif step.key in _PLUGIN_STEPS and not pod.ip:
         steps = [read_or(None, _plugin_step, model, pod, messages) or step]
@@ -399,6 +424,12 @@ def _explained(
     if notes and not pod.ip and (steps == [step] or "error" in steps[0].facts):
         steps = [notes[0], caused_by(replace(steps[0], next_step=""), notes.pop())]
     return [*steps, *notes, *_last_message(cluster, pod, component, messages)]
+
+
+def _database_loss(model: Model, pod: Pod, messages: ComponentMessages) -> list[Finding]:
+    """Return that the NB database is empty. It is read only if a port or a switch has gone. Raises KoError."""
+    subjects = NorthboundRows.all(model) if pod.ip or "not found logical" in messages.failure else ()
+    return [finding_of(loss, model.namespace) for rows in subjects for loss in check_contents(model, rows)]
 
 
 def _refusal_steps(model: Model, pod: Pod, errors: Sequence[str]) -> list[Finding]:
@@ -424,7 +455,7 @@ def _plugin_step(model: Model, pod: Pod, messages: ComponentMessages) -> Finding
         return step
     if not error:
         return None
-    title = tr("The CNI plugin fails on {node}", node=pod.node)
+    title = tr("The CNI plugin cannot connect the pod")
     is_of_other_plugin = error.startswith("plugin type=") and "kube-ovn" not in error
     advice = (
         tr("Check the plugin that this error names.")

@@ -25,6 +25,8 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, causes_first, plain_facts
 from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.failed_pods import DNS
+from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.invalid_matches import InvalidMatch
@@ -37,9 +39,11 @@ from ko_tui.backend.network.ports.row_differences import (
     NotInGatewayGroup,
 )
 from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import EgressRows, NatRows
 from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
+from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.i18n import N_, abbreviate, join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -84,6 +88,11 @@ def with_problems(connections: PodConnections, result: CheckResult) -> PodConnec
 
     checks = [replace(check, failures=list(map(explained, check.failures))) for check in connections.checks]
     return replace(connections, checks=checks)
+
+
+def lacks_dns_server(failure: FailedPodConnection) -> bool:
+    """Return whether a connection fails because the cluster's DNS Service has no ready endpoint."""
+    return failure.reason == NoEndpoints.key and failure.packet["destination"] == DNS_SERVICE
 
 
 def _problem_of_rule(failure: FailedPodConnection, problems: Sequence[Problem]) -> Problem | None:
@@ -159,9 +168,13 @@ def _groups(
 ) -> list[tuple[Finding | None, list[FailedPodConnection]]]:
     """Return the failures that nothing intends, grouped by their root or cause, and by their targets."""
     by_pod: dict[tuple[str, Hashable, bool], list[FailedPodConnection]] = {}
+    failed_pods = (root for root in roots.values() if root.key == PodFails.key)
+    dns_pods = next((root for root in failed_pods if root.facts.get("name") == DNS), None)
     for failure in connections.failures():
         if not failure.is_intended:
             root = roots.get((failure.problem.key, failure.problem.about)) if failure.problem else None
+            if dns_pods and lacks_dns_server(failure):
+                root = dns_pods
             cause = root or _cause_key(failure)
             by_pod.setdefault((failure.pod, cause, failure.is_partial), []).append(failure)
     without_gateway = {key[:2] for key, failures in by_pod.items() if failures[0].target == "gateway"}

@@ -20,6 +20,7 @@ from ko_tui.backend.access.source import SUBNETS, Cancel, UnknownNameError
 from ko_tui.backend.commands.ko.diagnose.checks import DiagnoseScope, diagnose
 from ko_tui.backend.commands.pod_states.pod_checks import FewEndpoints
 from ko_tui.backend.commands.pod_states.pod_network import (
+    containers_step,
     failure_headline,
     headline,
     passed_step,
@@ -41,7 +42,7 @@ from ko_tui.backend.commands.status.connections import (
     TARGET_PHRASES,
     PodConnections,
 )
-from ko_tui.backend.commands.status.consequences import POD_KEYS, UNVERIFIED
+from ko_tui.backend.commands.status.consequences import POD_KEYS, UNVERIFIED, lacks_dns_server
 from ko_tui.backend.commands.status.tracing import target_backends
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import AnyTraceReport
@@ -74,6 +75,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
+from ko_tui.backend.network.control_plane.startup import dns_failures
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
@@ -92,6 +94,7 @@ from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.network.subnets.refusals.providers import check_own_subnets
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS
+from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
@@ -242,7 +245,11 @@ def _service_findings(model: Model, name: str, is_empty: bool) -> list[Finding]:
     with noting_unread(findings):
         if is_empty and (service := model.object(Service, name)):
             findings.insert(0, finding_of(why_empty(model, service), model.namespace))
-    return findings
+    return [*_dns_findings(model), *findings] if f"svc/{name}" == DNS_SERVICE else findings
+
+
+def _dns_findings(model: Model) -> list[Finding]:
+    return cluster_findings(read_or((), dns_failures, model), {}, model.namespace)
 
 
 def _with_cluster_flags(cluster: Cluster, finding: Finding) -> Finding:
@@ -378,6 +385,11 @@ def _check_running(
         *(state for state in states if state.severity not in PASSED and state.key not in _SHOWN_AS_STEPS),
         *findings_of(differing_records, current_model(cluster), nics),
     ]
+    steps = [
+        containers_step(cluster, nics[0]) if step.key == RowState.STARTING.key else step for step in steps
+    ]
+    if any(map(lacks_dns_server, connections.failures())):
+        steps[:0] = _dns_findings(current_model(cluster))
     steps = without_repeated_crashes([*steps, *checks.result.crashes, *connections.crashes])
     if not (connections.not_checked or any(step.key == CRASHED for step in steps)):
         needs = PodNeeds(cluster, nics[0], inventory.endpoints)

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.components import OVS
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER, describe_container
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER, PINGER, describe_container
 from ko_tui.backend.access.kinds.containers import ContainerStatus
 from ko_tui.backend.access.kinds.events import Event
 from ko_tui.backend.access.kinds.pods import Pod
@@ -201,6 +201,8 @@ def _with_run(cluster: Cluster, pod: FailedPod) -> FailedPod:
         return replace(pod, unread=error.what)
     if text.startswith(_LOG_IS_GONE):
         return replace(pod, unread=tr("The node has deleted it."))
+    if pod.component == PINGER:  # a healthy one logs these too, unless it has hostPID
+        text = "\n".join(line for line in text.splitlines() if "-appctl " not in line)
     pod = replace(pod, ending=log_ending(text), is_starting=_is_starting(pod.component, text))
     return _with_controller_error(pod, text) if pod.component == OVS and not pod.has_cause else pod
 

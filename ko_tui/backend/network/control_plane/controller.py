@@ -243,7 +243,7 @@ def check_waiting_pods(model: Model, subject: Components) -> Sequence[Problem]:
     late = [pod for pod in waiting_pods(model) if pod.seconds > STARTUP_SECONDS]
     leases = read_or((), controller_leases, model) if late else ()
     is_renewed = any(lease.age is not None and lease.age <= STALE_LEASE_SECONDS for lease in leases)
-    is_healthy = is_renewed and _are_databases_healthy(model)
+    is_healthy = is_renewed and _may_run(model) and _are_databases_healthy(model)
     problems = [PodWaits(subject, pod.pod, pod.node, pod.seconds, pod.cause, is_healthy) for pod in late]
     if problems and not problems[0].cause:
         first = with_log(model, problems[0], CONTROLLER, "connection")

@@ -6,7 +6,7 @@ A healthy pod costs no request. What was read about a container that has ended i
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -32,6 +32,8 @@ from ko_tui.util.clock import now
 
 GATEWAY = "gateway"
 """The component of the pods of VPC egress and NAT gateways."""
+DNS = "kube-dns"
+"""The component of the cluster's DNS servers, and their label k8s-app."""
 MAX_PODS = 3  # of each component
 RETRY_SECONDS = 60.0  # until the log of a running container, or one that could not be read, is read again
 
@@ -56,6 +58,7 @@ def all_failed_pods(model: Model) -> Sequence[FailedPod]:
         for component in all_components(model)
         if component.kind
     }
+    own: list[Pod] = []
     with suppress(ForbiddenError):  # the part of the status that lists them reports this
         pending = pending_pods(cluster)
         own = [] if model.is_narrow else _own_pods(cluster)  # several for each node: too many for a preview
@@ -63,6 +66,7 @@ def all_failed_pods(model: Model) -> Sequence[FailedPod]:
         pods[GATEWAY] = list(filter(_is_gateway, candidates.values()))
         pods |= {name: [pod for pod in own if pod.name.startswith(f"{name}-")] for name in ADD_ONS}
     failed = [pod for name in pods for pod in _failed_of_component(model, name, pods[name])]
+    failed += crashed_dns_pods(model, own)
     known = session_state(cluster, _KnownFailures)
 
     def read(pod: FailedPod) -> _Details:
@@ -73,6 +77,17 @@ def all_failed_pods(model: Model) -> Sequence[FailedPod]:
     details = {pod: outcome for pod, outcome in outcomes if isinstance(outcome, _Details)}
     known.details = details
     return [details[pod].pod if pod in details else pod for pod in failed]
+
+
+def crashed_dns_pods(model: Model, pods: Iterable[Pod]) -> list[FailedPod]:
+    """Return the DNS servers that have exited with an error. Other failures usually follow from the network."""
+    servers = [pod for pod in pods if pod.labels.get("k8s-app") == DNS and _has_error_exit(pod)]
+    return [pod for pod in _failed_of_component(model, DNS, servers) if pod.failure == "ended"]
+
+
+def _has_error_exit(pod: Pod) -> bool:
+    exits = (container.exit or container.last_exit for container in pod.container_statuses)
+    return any(ending and ending.exit_code for ending in exits)
 
 
 def _own_pods(cluster: Cluster) -> list[Pod]:

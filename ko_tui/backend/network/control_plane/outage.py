@@ -8,7 +8,7 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.central import have_leaders
-from ko_tui.backend.network.control_plane.failed_pods import GATEWAY
+from ko_tui.backend.network.control_plane.failed_pods import DNS, GATEWAY
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.conditions import NoJoinPort, NoNetworkPlugin
@@ -26,6 +26,7 @@ _EFFECTS = {
     OVS: Silent.effect,
     OVS_DPDK: Silent.effect,
     GATEWAY: N_("This pod may forward no traffic for its gateway."),
+    DNS: N_("Those pods answer no DNS queries."),
     "kube-ovn-webhook": N_(
         "Without a ready pod, the objects that it validates are rejected or not validated."
     ),
@@ -54,7 +55,9 @@ class ComponentProblem(Problem, frozen=True):
     def severity(self) -> Severity:
         if self.name in _OPTIONAL:
             return Severity.INFO
-        return Severity.WARNING if self.available or self.name in (GATEWAY, *ADD_ONS) else Severity.CRITICAL
+        return (
+            Severity.WARNING if self.available or self.name in (GATEWAY, DNS, *ADD_ONS) else Severity.CRITICAL
+        )
 
     def facts(self) -> dict[str, object]:
         has_spare = (

@@ -6,13 +6,14 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import Self
 
 from ko_tui.backend.access.cluster.components import OVS
-from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, SYSTEM_NAMESPACE
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.facts.logged_errors import MAX_QUOTED, describe_pod
-from ko_tui.backend.model.facts.pod_failures import FailedPod, PodFailure
+from ko_tui.backend.model.facts.pod_failures import FailedPod, PodFailure, with_details
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, all_failed_pods
+from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, all_failed_pods, crashed_dns_pods
 from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod, SeveralEndpoints
 from ko_tui.backend.network.control_plane.northd import NoneActive, StandbySilent
 from ko_tui.backend.network.control_plane.outage import ComponentProblem, follows_from_daemon, has_outage
@@ -83,12 +84,21 @@ class PodFails(ComponentProblem, frozen=True):
     def group(self) -> Hashable:
         return type(self), self.name, self.failure, self.message
 
+    @property
+    def _is_ready_again(self) -> bool:
+        return self.failure == "restarted" and self.available >= self.wanted
+
+    def facts(self) -> dict[str, object]:
+        return super().facts() | ({"impact": tr("It is ready now.")} if self._is_ready_again else {})
+
     def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
         title = _TITLES.get(self.failure, N_("{name} does not start on {where}"))
         if self.name == GATEWAY and self.failure == "unscheduled":
             title = N_("No node can run gateway pod {namespace}/{pod}")
         elif self.name == GATEWAY and self.is_down:
             title = N_("Gateway pod {namespace}/{pod} does not start")
+        elif self._is_ready_again:
+            title = N_("{name} restarted recently on {where}")
         where = join_first([other.node or other.pod for other in group], ", ")
         return {"headline": tr(title, name=self.name, namespace=self.namespace, pod=self.pod, where=where)}
 
@@ -122,7 +132,18 @@ class PodFails(ComponentProblem, frozen=True):
 @Components.check
 def check_pods(model: Model, subject: Components) -> Iterator[Problem]:
     """Check that the pods of the components and of gateways start, and keep running."""
-    for pod in all_failed_pods(model):
+    return _problems(model, subject, all_failed_pods(model))
+
+
+def dns_failures(model: Model) -> list[Problem]:
+    """Return what :func:`check_pods` reports about the DNS servers. Raises KoError."""
+    (subject,) = Components.all(model)
+    pods = crashed_dns_pods(model, model.objects(Pod, SYSTEM_NAMESPACE))
+    return list(_problems(model, subject, [with_details(model.cluster, pod) for pod in pods]))
+
+
+def _problems(model: Model, subject: Components, pods: Sequence[FailedPod]) -> Iterator[Problem]:
+    for pod in pods:
         component = component_named(model, pod.component)
         logged = describe_pod(pod)
         yield PodFails(

@@ -17,6 +17,7 @@ from ko_tui.backend.network.control_plane import (  # noqa: F401 (registers the 
     components,
     controller_log,
     disks,
+    empty_database,
     invalid_rows,
     kube_proxy,
     northd,

@@ -13,6 +13,8 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
 
+NOT_STARTED = "pod.not_started"
+
 
 class NotReady(Problem, frozen=True):
     key = "node.not_ready"
@@ -33,13 +35,15 @@ class NotReady(Problem, frozen=True):
 
 
 class NoNetworkPlugin(NotReady, frozen=True):
+    effect = N_("New pods there get no network.")
     advice = N_(
-        "The kube-ovn-cni pod there sets up the network plugin. To find it: kubectl get pods -n "
+        "Check the CNI configuration on {node}, usually in /etc/cni/net.d. The kube-ovn-cni pod there writes it "
+        "at start-up. To find it: kubectl get pods -n "
         "{namespace} -o wide --field-selector spec.nodeName={node}"
     )
 
     def explains(self, other: Problem) -> bool:
-        return False  # the machine works
+        return other.key == NOT_STARTED  # the machine works
 
 
 class UnderPressure(Problem, frozen=True):
@@ -90,11 +94,16 @@ def check_conditions(model: Model, node: NodeSubject) -> Iterator[Problem]:
     yield from filter(None, (_problem_of(node, condition) for condition in state.conditions))
 
 
+def not_ready(node: NodeSubject, ready: StatusCondition | None) -> NotReady:
+    """Return the problem of a node whose condition Ready is not true."""
+    message = (ready.message or ready.reason).rstrip(".") if ready else ""
+    # The kubelet reports "container runtime network not ready" until the plugin is installed.
+    return NoNetworkPlugin(node, message) if "network" in message.lower() else NotReady(node, message)
+
+
 def _problem_of(node: NodeSubject, condition: StatusCondition) -> Problem | None:
     if condition.type == "Ready" and not condition.is_true:
-        message = (condition.message or condition.reason).rstrip(".")
-        # The kubelet reports "container runtime network not ready" until the plugin is installed.
-        return NoNetworkPlugin(node, message) if "network" in message.lower() else NotReady(node, message)
+        return not_ready(node, condition)
     if not condition.is_true:
         return None
     if condition.type == "NetworkUnavailable":

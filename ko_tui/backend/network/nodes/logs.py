@@ -30,8 +30,9 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import N_, abbreviate, tr
 from ko_tui.ovn.explain.logs.context import without_recovered
-from ko_tui.ovn.explain.logs.messages import MAX_QUOTED, LogMessage, denial_in, group_messages
+from ko_tui.ovn.explain.logs.messages import MAX_NAMED, MAX_QUOTED, LogMessage, denial_in, group_messages
 from ko_tui.util.escaping import utc_time
+from ko_tui.util.regex import regex
 
 RECENT_SECONDS = 600.0  # a message that was last logged before that is only a note
 QUIET_SECONDS = 90.0  # the same for a short burst; OVN limits most messages to one a minute
@@ -39,6 +40,7 @@ MIN_REPEATS = 3
 MAX_RESOURCES = 3  # that a title names
 LASTING_SECONDS = 120  # for which an error must repeat to be quoted without a known meaning
 MIN_SPAN_SECONDS = 1.5  # lines that are closer are one event, and only a note
+_POD_KEY = regex(r"[a-z\d-]+/[a-z\d.-]+")
 
 
 class NodeLogs(Subject, frozen=True):
@@ -212,7 +214,9 @@ def _repeated(model: Model, node: str) -> Sequence[Problem]:
 
 
 def _is_repaired(model: Model, node: str, message: LogMessage) -> bool:
-    """Return whether the node has a tunnel that it has logged as missing. Its name has that of the chassis."""
+    """Return whether the pods of a message are gone, or a missing tunnel exists. That is named after its chassis."""
+    if "pod" in message.values and 0 < len(message.objects) <= MAX_NAMED:  # a longer list is incomplete
+        return all(_POD_KEY.fullmatch(key) and model.object(Pod, key) is None for key in message.objects)
     if not message.text.startswith("Failed to locate tunnel"):
         return False
     prefix = f"ovn-{message.values.get('chassis', '')[:6]}-"

@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.endpoints import pod_endpoints
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.facts.nat import Translation, gateway_translations
-from ko_tui.backend.model.facts.nodes import bridge, chassis_table, ports_on_several_nodes
+from ko_tui.backend.model.facts.nodes import bridge, chassis_table, ports_on_several_nodes, unready_nodes
 from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import binding, kubelet_failures, unbound_port, vm_status
 from ko_tui.backend.model.finding import Severity
@@ -18,6 +18,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_or
 from ko_tui.backend.model.vms.guest import other_launchers
+from ko_tui.backend.network.nodes.conditions import NOT_STARTED
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.migration import (
     MigrationProblem,
@@ -25,8 +26,9 @@ from ko_tui.backend.network.ports.migration import (
     has_migration_ended,
     may_be_migrating,
 )
+from ko_tui.backend.network.ports.records import foreign_address
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
-from ko_tui.i18n import N_
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
 
 
@@ -61,6 +63,19 @@ class NeverPlugged(Unplugged, frozen=True):
     advice = N_("The kubelet retries every few seconds. Read the error in the log of kube-ovn-cni on {node}.")
 
 
+class PluggedByOther(Unbound, frozen=True):
+    title = N_("{name} got its address from another CNI plugin")
+    many = N_("{count} pods got their addresses from another CNI plugin")
+    brief = N_("its address is from another CNI plugin")
+    evidence = N_("it runs with {foreign_address}, which is in no Subnet, and has no interface on br-int")
+    effect = N_("The address that Kube-OVN assigned is unreachable.")
+    advice = N_(
+        "Check /etc/cni/net.d on {node}: the container runtime uses the first file by name. Once that is "
+        "Kube-OVN's, recreate the pod ({interrupts_pod})."
+    )
+    foreign_address: str
+
+
 class NodeUnbound(Unbound, frozen=True):
     many = N_("The ports of {count} nodes are not bound")
     evidence = ""
@@ -86,7 +101,7 @@ class Reserved(Unbound, frozen=True):
 
 
 class NotStarted(Unbound, frozen=True):
-    key = "pod.not_started"
+    key = NOT_STARTED
     severity = Severity.INFO
     delay = 0.0
     title = N_("{name} is not connected yet: the kubelet has not started it")
@@ -96,6 +111,12 @@ class NotStarted(Unbound, frozen=True):
     effect = N_("This is not a network fault.")
     advice = Unexplained.advice
     reason: str
+
+
+class AwaitsNode(NotStarted, frozen=True):
+    """Its events mislead: without a network plugin, the kubelet also fails to mount its volumes."""
+
+    effect = ""
 
 
 class StartFailed(NotStarted, frozen=True):
@@ -182,17 +203,24 @@ def check_bound(model: Model, subject: Port) -> Iterator[Problem]:
 def _why_unbound(model: Model, nic: Nic, port: PortBinding) -> Problem:
     is_pending = nic.endpoint.phase == "Pending"
     if is_pending and (reason := kubelet_failures(model).get(nic.endpoint.pod_key)):
-        return NotStarted(nic, reason)
+        is_unready = nic.node in unready_nodes(model)
+        return AwaitsNode(nic, tr("its node is not ready")) if is_unready else NotStarted(nic, reason)
     if requested := port.other_requested_hosts(nic.node):
         return Reserved(nic, requested)
     if nic.endpoint.kind == "node":
         return NodeUnbound(nic)
+    return _by_interface(model, nic)
+
+
+def _by_interface(model: Model, nic: Nic) -> Problem:
     try:
         interface = bridge(model, nic.node).by_port.get(nic.port)
     except UnreadError:
         return Unexplained(nic)
     if interface is None:
-        return NeverPlugged(nic, "") if is_pending else Unplugged(nic, "")
+        if address := read_or("", foreign_address, model, nic.endpoint):
+            return PluggedByOther(nic, address)
+        return NeverPlugged(nic, "") if nic.endpoint.phase == "Pending" else Unplugged(nic, "")
     return Unbound(nic) if interface.works else Unplugged(nic, interface.error)
 
 

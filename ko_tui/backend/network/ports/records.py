@@ -147,6 +147,12 @@ def _records(model: Model, nic: Endpoint) -> Iterator[_Record]:
         yield _Record(N_("Interface"), interface.addresses)
 
 
+def foreign_address(model: Model, nic: Endpoint) -> str:
+    """Return the address that another CNI has given the primary NIC of a pod, or "". Raises UnreadError."""
+    pod = model.object(Pod, nic.pod_key) if nic.provider == DEFAULT_PROVIDER else None
+    return pod.ip if pod and pod.ip and not _reports_ovn_address(model, pod, nic) else ""
+
+
 def _reports_ovn_address(model: Model, pod: Pod, nic: Endpoint) -> bool:
     """Return whether the address in a pod's status is in a subnet. Any other is from another CNI."""
     return pod.ip in nic.ips or any(

@@ -49,7 +49,7 @@ class SubnetFull(ObjectProblem, frozen=True):
     key = "subnet.full"
     title = N_("Subnet {name} has no free {family} addresses")
     many = N_("{count} subnets have no free addresses")
-    evidence = N_("{used} {family} addresses in use in {cidr}; excludeIps: {excluded}")
+    evidence = N_("{family} addresses in use in {cidr}: {used}; excludeIps: {excluded}")
     effect = N_("New pods there get no address.")
     advice = N_(
         "Add a subnet, or look for unused addresses. List them: kubectl get ips.kubeovn.io -l "

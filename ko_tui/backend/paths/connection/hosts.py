@@ -132,7 +132,7 @@ class Hosts:
             self._record.add("socket", name, text, "untested")
             self._record.leaves_cluster = True
         else:
-            self._record.add("socket", name, tr("its network stack is not in the node's kernel"), "unread")
+            self._record.add("socket", name, tr("its network stack was not read"), "unread")
 
 
 def stack_of(model: Model, nic: Endpoint, family: int) -> Stack | None:

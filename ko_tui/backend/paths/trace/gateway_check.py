@@ -121,10 +121,9 @@ class _GatewayCheck:
     def _dropped(self, trace: TraceResult) -> Finding:
         cause = find_cause(trace.traced, self._model)
         advice = tr(
-            "Allow {protocol} between the pod and {gateway}, or set disableGatewayCheck in Subnet {subnet}.",
+            "Allow {protocol} between the pod and {gateway}.",
             protocol="ICMPv6" if ":" in self._gateway else tr("ARP and ICMP"),
             gateway=self._gateway,
-            subnet=self._nic.switch,
         )
         if cause is None or not cause.title:
             return self._failure(trace.flows.headline, self._check_subnet())

@@ -25,7 +25,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.subnets.claims import holders_of
-from ko_tui.backend.network.subnets.refusals.addresses import AddressRequest, AddressTaken
+from ko_tui.backend.network.subnets.refusals.addresses import AddressRequest, AddressTaken, OutOfRange
 from ko_tui.backend.network.subnets.refusals.annotations import (
     MissingObject,
     invalid_annotations,
@@ -53,6 +53,7 @@ from ko_tui.backend.network.subnets.refusals.subject import (
     subnet_names,
 )
 from ko_tui.backend.network.subnets.refusals.subnets import (
+    SubnetNotFound,
     UnreadySubnet,
     full_subnets,
     lacking_subnet,
@@ -60,11 +61,12 @@ from ko_tui.backend.network.subnets.refusals.subnets import (
     unready_subnets,
 )
 from ko_tui.i18n import N_, join, tr
-from ko_tui.ovn.addresses import is_plain_address, parse_networks
+from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_networks
 from ko_tui.util.regex import regex
 
 _NOT_FOUND = regex(r'(\w+)\.kubeovn\.io "([^"]+)" not found')
 _RESERVED = regex(r"\b(?:ip|mac) (\S+) has been allocated to (?:pod |\[)([^\]\n]+)\]?")  # pkg/ipam/subnet.go
+_TRIED = regex(r"failed to get static ip (\S+), mac .*, subnet (\S+), err")
 _NO_SWITCH = regex(r'not found logical switch "([^"]+)"')
 
 
@@ -97,6 +99,16 @@ class ReservedInMemory(Refusal, frozen=True):
     address: str
     holder: str
     line: str
+
+
+class SubnetSkipped(Refusal, frozen=True):
+    key = OutOfRange.key
+    title = N_("kube-ovn-controller skipped Subnet {subnet}, which contains {address}")
+    evidence = N_("{subnet} reports no free address, and the log shows an attempt only in {tried}")
+    advice = N_("Specify {subnet} in the pod's logical_switch annotation.")
+    address: str
+    subnet: str
+    tried: str
 
 
 class RefusedJoin(Refused, frozen=True):
@@ -156,6 +168,8 @@ def find_refusal(model: Model, subject: ObjectSubject, pod: Pod, error: str, *co
             unread = failure
     if CONFLICT in error and (reserved := read_or(None, _reserved_in_memory, model, subject, pod, context)):
         return reserved
+    if OUT_OF_RANGE in error and (skipped := read_or(None, _skipped_subnet, model, subject, pod, context)):
+        return skipped
     if error:
         return _refusal_in_error(model, subject, pod, error, context)
     if unread:
@@ -174,6 +188,17 @@ def _reserved_in_memory(
     return ReservedInMemory(subject, logged[1], logged[2], logged[0])
 
 
+def _skipped_subnet(model: Model, subject: ObjectSubject, pod: Pod, context: Sequence[str]) -> Refusal | None:
+    """Return the full subnet of a fixed address, if the controller has tried only others. Raises UnreadError."""
+    tried = {name: address for address, name in _TRIED.findall("\n".join(context))}
+    for subnet in awaited_subnets(model, pod):
+        for address in filter(is_plain_address, tried.values()):
+            is_full = subnet.available_ips(6 if ":" in address else 4) == 0
+            if is_full and subnet.name not in tried and in_networks(address, subnet.spec.cidr_block):
+                return SubnetSkipped(subject, address, subnet.name, ", ".join(tried))
+    return None
+
+
 def _is_confirmed(problem: Problem, error: str) -> bool:
     return problem.is_confirmed_by(error) if isinstance(problem, Refusal) else NO_ADDRESS in error
 
@@ -185,8 +210,8 @@ def _refusal_in_error(
     if switch := _NO_SWITCH.search(error):
         subnet = switch[1]
     if subnet:
-        why = _subnet_error(model, subnet) or tr("kube-ovn-controller has not set it up")
-        return UnreadySubnet(subject, subnet, why)
+        why = _subnet_error(model, subnet)
+        return UnreadySubnet(subject, subnet, why) if why else SubnetNotFound(subject, subnet, error)
     missing = _NOT_FOUND.search(error)
     for name, kind in KUBE_OVN_KINDS.items():
         if missing and name.lower() == missing[1]:

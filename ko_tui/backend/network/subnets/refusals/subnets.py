@@ -64,6 +64,14 @@ class UnreadySubnet(UnusableSubnet, frozen=True):
     why: str
 
 
+class SubnetNotFound(UnreadySubnet, frozen=True):
+    """The controller lacks its switch or its address range, and has logged no error about the Subnet."""
+
+    title = N_("kube-ovn-controller cannot use Subnet {subnet}")
+    evidence = "{why}"
+    advice = N_("Check the subnet: ko-tui why subnet {subnet}")
+
+
 class UnhandledSubnet(UnusableSubnet, frozen=True):
     title = N_("kube-ovn-controller has not set up Subnet {subnet}")
     evidence = N_("it has no status")
