@@ -244,11 +244,11 @@ STATES: dict[Callable[[BrokenPod], None], tuple[str, str]] = {
     stopped_controller: ("port.missing", "has no logical port in OVN"),
     failing_patch: ("pod.refused", "cannot set up the pod: map: map[] does not contain declared merge key"),
     no_route: ("pod.written", "kube-ovn-controller has not written ovn.kubernetes.io/routed"),
-    no_interface: ("pod.plugin", f"fails on {WORKER}"),
+    no_interface: ("pod.plugin", "cannot connect the pod"),
     stopped_cni: ("port.unbound", f"no working interface on {WORKER}"),
     stopped_switch: ("pod.part", f"No Open vSwitch pod is ready on node {WORKER}"),
     lost_device: ("port.unbound", "no working interface"),
     interface_down: ("port.down", f"is down on {WORKER}"),
     requested_elsewhere: ("port.reserved", "is reserved for"),
-    failing_sandbox: ("pod.plugin", f"fails on {WORKER}"),
+    failing_sandbox: ("pod.plugin", "cannot connect the pod"),
 }

@@ -116,7 +116,8 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
                 if component and not isinstance(step, Crash):
                     explained = run_check(_explained, cluster, pod, component, step, messages[component])
                     failed = [step, explained] if isinstance(explained, Crash) else explained
-                if is_new and failed[0] == step and step.key in (*_REFUSABLE_STEPS, *_PLUGIN_STEPS):
+                has_cause = failed[0] != step or step.facts.get("error")
+                if is_new and not has_cause and step.key in (*_REFUSABLE_STEPS, *_PLUGIN_STEPS):
                     failed = [_still_starting(step)]
                 cause = _rated_for_pod(failed[0])
                 return Report(
