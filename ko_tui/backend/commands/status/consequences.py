@@ -168,13 +168,10 @@ def _groups(
 ) -> list[tuple[Finding | None, list[FailedPodConnection]]]:
     """Return the failures that nothing intends, grouped by their root or cause, and by their targets."""
     by_pod: dict[tuple[str, Hashable, bool], list[FailedPodConnection]] = {}
-    failed_pods = (root for root in roots.values() if root.key == PodFails.key)
-    dns_pods = next((root for root in failed_pods if root.facts.get("name") == DNS), None)
+    dns_pods = next(filter(_is_dns_failure, roots.values()), None)
     for failure in connections.failures():
         if not failure.is_intended:
-            root = roots.get((failure.problem.key, failure.problem.about)) if failure.problem else None
-            if dns_pods and lacks_dns_server(failure):
-                root = dns_pods
+            root = _root_of(failure, roots, dns_pods)
             cause = root or _cause_key(failure)
             by_pod.setdefault((failure.pod, cause, failure.is_partial), []).append(failure)
     without_gateway = {key[:2] for key, failures in by_pod.items() if failures[0].target == "gateway"}
@@ -189,6 +186,18 @@ def _groups(
         groups.setdefault(key, []).extend(shown)
     largest_first = sorted(groups.items(), key=lambda group: -len(group[1]))
     return [(key[0] if isinstance(key[0], Finding) else None, group) for key, group in largest_first if group]
+
+
+def _is_dns_failure(finding: Finding) -> bool:
+    return finding.key == PodFails.key and finding.facts.get("name") == DNS
+
+
+def _root_of(
+    failure: FailedPodConnection, roots: Mapping[tuple[str, str], Finding], dns_pods: Finding | None
+) -> Finding | None:
+    if dns_pods and lacks_dns_server(failure):
+        return dns_pods
+    return roots.get((failure.problem.key, failure.problem.about)) if failure.problem else None
 
 
 def _cause_key(failure: FailedPodConnection) -> Hashable:
