@@ -55,11 +55,12 @@ def test_an_empty_database_is_the_cause_and_its_old_file_is_named(cluster: Chang
     assert backup in why(cluster)["northbound.empty"].evidence
 
 
-def test_a_failed_mount_follows_from_a_missing_network_plugin(cluster: ChangedCluster) -> None:
+@pytest.mark.parametrize("event", ["FailedMount", "NetworkNotReady"])
+def test_a_pod_waits_for_a_missing_network_plugin(cluster: ChangedCluster, event: str) -> None:
     ready = {"type": "Ready", "status": "False", "message": "container runtime network not ready"}
     cluster.patch_object("Node", unplug(cluster), status={"conditions": [ready]})
     patched("Pod", POD, status=PENDING)(cluster)
-    add_event(cluster, POD, type="Warning", reason="FailedMount", message="not registered")
+    add_event(cluster, POD, type="Warning", reason=event, message="not registered")
     finding = status(cluster)["pod.not_started"]
     assert finding.facts["caused_by"] == "node.not_ready"
     assert "not a network fault" not in str(finding)

@@ -202,9 +202,10 @@ def check_bound(model: Model, subject: Port) -> Iterator[Problem]:
 
 def _why_unbound(model: Model, nic: Nic, port: PortBinding) -> Problem:
     is_pending = nic.endpoint.phase == "Pending"
+    if is_pending and nic.node in read_or((), unready_nodes, model):
+        return AwaitsNode(nic, tr("its node is not ready"))
     if is_pending and (reason := kubelet_failures(model).get(nic.endpoint.pod_key)):
-        is_unready = nic.node in unready_nodes(model)
-        return AwaitsNode(nic, tr("its node is not ready")) if is_unready else NotStarted(nic, reason)
+        return NotStarted(nic, reason)
     if requested := port.other_requested_hosts(nic.node):
         return Reserved(nic, requested)
     if nic.endpoint.kind == "node":
