@@ -117,6 +117,8 @@ def test_a_name_server_outside_the_cluster_does_not_pass(lab: RunningLab, server
 def test_a_pod_on_an_underlay_does_not_pass_without_a_probe(lab: RunningLab) -> None:
     findings = run_json(lab, "why", "default/underlay").document["findings"]
     assert [item["severity"] for item in findings if item["facts"].get("target") == "gateway"] == ["unknown"]
+
+
 @contextmanager
 def changed_before_openflow(lab: RunningLab, change: str, undo: str) -> Iterator[None]:
     """Make a change after the logical trace of a DNS query, and before its first ofproto/trace."""

@@ -103,4 +103,4 @@ def test_address_of_a_rule_inside_the_subnet_needs_a_vip() -> None:
     session = ChangedCluster(DIGIT_FILE).session
     with pytest.raises(NoDestinationMacError) as error:
         prepare_trace(session, parse_line("tenant-b/b1 10.60.0.201 tcp 80"))
-    assert "switch_lb_vip" in error.value.next_step
+    assert "outside of the subnet" in error.value.next_step

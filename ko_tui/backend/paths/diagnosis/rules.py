@@ -20,9 +20,6 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.ports import BINDINGS, known_bindings
-from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import add_unread, is_of_problem, unread_finding
-from ko_tui.backend.model.facts.ports import BINDINGS
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import add_unread, is_of_problem, is_up_to_guest, unread_finding
 from ko_tui.backend.model.model import Model
