@@ -9,7 +9,6 @@ from ko_tui.backend.network.gateways import bfd, bgp, learned_routes, nat, route
 from ko_tui.backend.network.objects import deletions, events, ignored, readiness, references
 from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
 from ko_tui.backend.network.ports.launchers import Launcher
-from ko_tui.backend.network.ports.records import NicRecords
 from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints
 from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests, vpcs
 from ko_tui.backend.network.subnets.refusals import check as refusals
@@ -48,7 +47,6 @@ AUDITS: tuple[type[Subject], ...] = (
     Outlier,
     PendingPod,
     ip_objects.ReportedAddress,
-    NicRecords,
     Launcher,
     events.WarnedObject,
     bgp.BgpSpeaker,

@@ -22,6 +22,7 @@ from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.object_checks import AUDITS, TOPOLOGY
 from ko_tui.backend.network.objects.subject import Outlier
+from ko_tui.backend.network.ports.records import NicRecords
 from ko_tui.backend.network.ports.subject import Nic, Port
 
 CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets, RowBatch)
@@ -39,6 +40,7 @@ ALL_SUBJECTS: tuple[type[Subject], ...] = (
     ObjectSubject,
     *TOPOLOGY,
     *AUDITS,
+    NicRecords,
 )
 
 

@@ -115,7 +115,7 @@ def test_diagnose_has_the_findings_of_the_status() -> None:
     ("subnet", "found"),
     [
         ("vpc2-net", ["port.unbound", "unreachable.gateway"]),
-        ("ovn-default", ["drift.port_addresses", "port.shared_address", "unreachable.dns"]),
+        ("ovn-default", ["drift.port_addresses", "pod.records", "port.shared_address", "unreachable.dns"]),
         ("join", []),
     ],
 )
@@ -242,11 +242,11 @@ def test_nothing_leaves_by_a_node_without_the_physical_network(line: str) -> Non
 
 
 def test_the_status_names_shared_addresses() -> None:
-    root, finding = collect_health(
+    root, records, finding = collect_health(
         changed_model(("nb", "Logical_Switch_Port", "web-0.default", SHARED))
     ).findings
     assert (root.key, root.object) == ("drift.port_addresses", "default/web-0")
-    assert finding.facts["caused_by"] == root.key and not finding.next_step
+    assert finding.facts["caused_by"] == records.facts["caused_by"] == root.key and not finding.next_step
     assert finding.key == "port.shared_address"
     assert finding.facts["address"] == "10.16.0.11"
     assert finding.evidence == "default/server, default/web-0"
@@ -254,10 +254,10 @@ def test_the_status_names_shared_addresses() -> None:
 
 def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
     columns = {"addresses": "00:00:00:e6:ef:c8 10.16.0.1"}
-    root, finding = collect_health(
+    root, records, finding = collect_health(
         changed_model(("nb", "Logical_Switch_Port", "web-0.default", columns))
     ).findings
-    assert finding.facts["caused_by"] == root.key == "drift.port_addresses"
+    assert finding.facts["caused_by"] == records.facts["caused_by"] == root.key == "drift.port_addresses"
     assert "ovn-cluster-ovn-default" in finding.evidence and "default/web-0" in finding.evidence
 
 
@@ -267,7 +267,7 @@ def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) ->
     session = changed_model(("sb", "Port_Binding", "web-0.default", {"mac": f"{server} 10.16.0.12"}))
     findings = {finding.key: finding for finding in collect_health(session).findings}
     # The northbound port still has the right address.
-    assert findings.keys() == {"northd.untranslated", "port.mac", "port.shared_address"}
+    assert findings.keys() == {"northd.untranslated", "pod.records", "port.mac", "port.shared_address"}
     facts = findings["port.shared_address"].facts
     assert (facts["address"], set(facts["owners"])) == (server, {"default/web-0", owner})
     line = "default/web-1 8.8.8.8 icmp" if owner == ROUTER_PORT else "default/client default/server icmp"

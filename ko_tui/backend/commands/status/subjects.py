@@ -52,6 +52,7 @@ from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.object_checks import AUDITS, OBJECT_SOURCES, TOPOLOGY
+from ko_tui.backend.network.ports.records import NicRecords
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.network.subjects import ALL_SUBJECTS, CONTROL_PLANE
@@ -99,8 +100,10 @@ def check_scope(model: Model, scope: StatusScope) -> CheckResult:
     if not nodes:
         return check_all(model, *ALL_SUBJECTS)
     endpoints = endpoints_in_scope(model.cluster, nodes)
-    nics = (nic for nic in endpoints if nic.node in nodes and subnet in ("", nic.switch) and needs_port(nic))
+    nics = [nic for nic in endpoints if nic.node in nodes and subnet in ("", nic.switch) and needs_port(nic)]
     subjects: list[Subject] = [*map(NodeSubject.named, nodes), *map(Nic.of, nics)]
+    keys = {nic.key for nic in nics}
+    subjects += (subject for subject in NicRecords.all(model) if subject.endpoint.key in keys)
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
