@@ -10,7 +10,7 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
 from ko_tui.backend.commands.why.query import Why, WhyResult
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.finding import RANK, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, spaced, text_lines
@@ -44,7 +44,11 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
 
 def _steps(result: ReportResult, page: Page) -> list[Line]:
     """Return the steps. The problems are where the reader starts: at the top of a screen, or above the prompt."""
-    problems = [step for step in result.checks if step.severity in (Severity.CRITICAL, Severity.WARNING)]
+    problems = [
+        step
+        for step in result.checks
+        if RANK[step.severity] < RANK[Severity.INFO] and step.key != PATH_NOT_CHECKED
+    ]
     if not (problems and page.is_screen):
         return step_lines(result.checks, page.text_width)
     others = [step for step in result.checks if step not in problems]
