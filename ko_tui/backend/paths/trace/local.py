@@ -43,6 +43,7 @@ from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_net
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
+_OUTPORT = regex(r'outport = "([^"]+)"')
 _REFUSES = regex(r"\bdrop;|\breject\b|reg8\[1[78]\] = 1")  # the bits are the verdicts of ACLs (ovn-northd(8))
 _NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")
 
@@ -246,9 +247,10 @@ def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Itera
 
 
 def _result(flow: CompiledFlow) -> tuple[list[str], bool]:
-    """Return the next hop that a flow sets, and whether it refuses the packet."""
+    """Return the next hop or the switch port that a flow sets, and whether it refuses the packet."""
     hops = _NEXT_HOP.findall(flow.actions_text) if flow.name in ("lr_in_ip_routing", "lr_in_policy") else []
-    return hops, bool(_REFUSES.search(flow.actions_text))
+    ports = _OUTPORT.findall(flow.actions_text) if flow.name == "ls_in_l2_lkup" else []
+    return hops + ports, bool(_REFUSES.search(flow.actions_text))
 
 
 def _describe_choice(flow: CompiledFlow) -> str:
