@@ -60,12 +60,9 @@ def test_the_first_missing_step_is_named(
 def test_pods_shows_the_cause_that_why_has(
     pod: BrokenPod,
     line: CommandLine,
-    monkeypatch: pytest.MonkeyPatch,
     undo: Callable[[BrokenPod], None],
     state: str,
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.commands.pod_states.missing_steps.GRACE_SECONDS", 0)
-    monkeypatch.setattr("ko_tui.backend.commands.pod_states.pod_network.GRACE_SECONDS", 0)
     undo(pod)
     (row,) = json.loads(line(pod.lab, "pods", f"~^{pod.key}$", "--json").out)["pods"]
     assert row["check"] == state
@@ -81,6 +78,7 @@ def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> N
         "connection.dns",
         "connection.api",
         "pod.resolver",
+        "connection.outside",
     ]
 
 

@@ -8,6 +8,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from ko_tui.backend.commands.pod_states.pod_network import GRACE_SECONDS
+from ko_tui.util.escaping import utc_time
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER, WORKER2
@@ -77,7 +79,9 @@ class BrokenPod:
             for key in [f"{NOTES}{key}" for key in lost] or list(own):
                 own.pop(key, None)
             own.update({f"{NOTES}{key}": value for key, value in notes.items()})
-            pod["status"] = {"phase": "Pending", "conditions": pod["status"]["conditions"]}
+            since = {"lastTransitionTime": utc_time(time.time() - GRACE_SECONDS - 1)}
+            conditions = [condition | since for condition in pod["status"]["conditions"]]
+            pod["status"] = {"phase": "Pending", "conditions": conditions}
 
         self.lab.patch("Pod", self.name, "default", change)
 

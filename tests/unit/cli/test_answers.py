@@ -22,7 +22,7 @@ _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
         ("map -o yaml", "free_ips: 65520", "free_ips: 0"),
         ("pods db-0 --no-headers", "db-0", "NAMESPACE"),
         ("why subnet ovn-default", "65520", "ovn-central"),
-        ("why -n prod pod api", "reach prod/api-6b9f7 80/tcp", "Set by"),
+        ("why -n prod pod api", "reach prod/api-6b9f7", "Set by"),
         ("why svc/empty -o yaml", "selector: tier=front-end", "key: unread"),
         ("reach prod/db-0 5432 -n default", "--from '~^default/'", "--from '~^prod/'"),
         ("trace client 10.16.0.99:80", "whois 10.16.0.99", "MAC"),

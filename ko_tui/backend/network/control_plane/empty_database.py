@@ -34,7 +34,7 @@ class EmptyNorthbound(Problem, frozen=True):
     evidence = "{backup}"
     effect = N_("Pods have no network.")
     advice = N_(
-        "Restore a backup (see ko-tui nb restore --help), or restart kube-ovn-controller, which rebuilds the "
+        "Restore a backup (ko-tui nb restore FILE), or restart kube-ovn-controller, which rebuilds the "
         "database from Kubernetes objects ({interrupts_controller}): kubectl rollout restart -n {namespace} "
         "deployment kube-ovn-controller"
     )

@@ -68,9 +68,9 @@ class NotUp(PortProblem, frozen=True):
 
 @Nic.check
 def check_up(model: Model, nic: Nic) -> Iterator[Problem]:
-    """Check that the node which has claimed the port has also set it up. That of a migrating VM may not have."""
+    """Check that the node which has claimed the port has also set it up. With two nodes, it can work while down."""
     port = binding(model, nic.port)
-    if port and port.is_down and not may_be_migrating(nic, port) and is_bound_to(model, port, nic.node):
+    if port and port.is_down and len(port.hosts) < 2 and is_bound_to(model, port, nic.node):
         yield NotUp(nic)
 
 
