@@ -71,8 +71,8 @@ class NicRecords(Nic, frozen=True):
 
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
-        """Return only those whose records disagree. The checks of ports and of IP objects report failed reads."""
-        return [cls.of(nic) for nic in _suspects(model) if read_or((), check_records, model, Nic.of(nic))]
+        """Return only those whose records may disagree. No command runs on a node for that."""
+        return [cls.of(nic) for nic in _suspects(model)]
 
     def checks(self) -> Sequence[Check[Self]]:
         return (check_records,)
@@ -82,20 +82,14 @@ class NicRecords(Nic, frozen=True):
 
 
 def _suspects(model: Model) -> Iterator[Endpoint]:
-    """Yield the NICs whose records are not the same texts. This is fast enough for all pods."""
+    """Yield the NICs whose central records are not the same texts. This is fast enough for all pods."""
     ips = {ip.name: ip.spec for ip in read_or((), model.objects, IP)}
     pods = {pod.key: pod for pod in read_or((), model.objects, Pod)}
     ports = known_bindings(model).ports
-    nics = [nic for nic in read_or((), all_endpoints, model) if needs_port(nic)]
-    bridges = {node: read_or(None, bridge, model, node) for node in {nic.node for nic in nics}}
-    for nic in nics:
-        if not _is_recorded_alike(nic, ips.get(nic.lsp), ports.get(nic.lsp)):
-            yield nic
-            continue
+    for nic in filter(needs_port, read_or((), all_endpoints, model)):
         pod = pods.get(nic.key)
-        switch = bridges[nic.node]
-        interface = switch.by_port.get(nic.lsp) if switch else None
-        if (pod and tuple(pod.ips) != nic.ips) or (interface and tuple(interface.addresses) != nic.ips):
+        has_other_status = pod is not None and not set(pod.ips) <= set(nic.ips)
+        if has_other_status or not _is_recorded_alike(nic, ips.get(nic.lsp), ports.get(nic.lsp)):
             yield nic
 
 
