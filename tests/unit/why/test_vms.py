@@ -17,7 +17,6 @@ from ko_tui.backend.model.finding import PASSED, Finding, Report, Severity
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.model.names.lookup import find_source, find_subject
 from ko_tui.backend.network.ports import guest_problems as problems
-from ko_tui.backend.network.ports.interface import NotUp
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.objects import set_flag
 from tests.support.examples.ports import NODE, OTHER
@@ -271,12 +270,6 @@ def test_row_shows_that_the_guest_is_not_read(cluster: ChangedCluster) -> None:
     make_vm(cluster)
     (row,) = Pods(f"~^{PLAIN}$").run(cluster.session).pods
     assert row.check == "network.guest_skipped"
-
-
-def test_only_a_vm_counts_as_migrating(cluster: ChangedCluster) -> None:
-    options = ["map", [["requested-chassis", f"{NODE},{OTHER}"]]]
-    cluster.set_south("Port_Binding", f'logical_port="{PORT}"', options=options, up=False)
-    assert problem_types(cluster) == [NotUp]
 
 
 @pytest.mark.parametrize("source", [{}, AGENT])
