@@ -1,5 +1,5 @@
 # Permissions of ko-tui, profile operator.
-# Note: exec into the openvswitch or cni-server container amounts to root on its node. Without the
+# Note: exec into a pod of Kube-OVN's DaemonSets can amount to root on its node. Without the
 # admission policy, ko-tui's read-only mode guards against mistakes, not against the user.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -61,7 +61,7 @@ def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) ->
     assert "tenant-b" in rows[2]
     assert main([ON_MODEL, "pods", "~^default/[^w]", "--json"]) == 0
     found: list[dict[str, Any]] = json.loads(capsys.readouterr().out)["pods"]
-    assert {one["network"] for one in found} == {"ok", "info"}
+    assert {one["network"] for one in found} == {"ok", "info", "skipped"}  # the guest of a VM
     assert main([ON_MODEL, "pods", "--by", "workload"]) == 1
     worst = capsys.readouterr().out.splitlines()[1].split(maxsplit=4)
     assert worst == ["default", "web", "2", "1", "✖ a static route sends its traffic to 203.0.113.1"]

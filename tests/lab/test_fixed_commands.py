@@ -75,7 +75,7 @@ NODE = (
     "free -m",
     "top -b -n 1",
     *map(" ".join, LINUX["sysctl"]),
-    "netstat -tunlp",
+    "ss -tunlp",
     "ipset list",
     "ipset save",
     "ipvsadm -Sn",
@@ -105,7 +105,7 @@ MAY_BE_ABSENT = {
     "/usr/sbin/ip6tables-nft", "iptables-legacy-save",
     "/usr/sbin/iptables-nft", "/kube-ovn/kube-ovn-acl-sample", "gobgp",
     "ip6tables-nft-save", "iptables-nft-save",
-    "nft", "arping", "ethtool", "ipset", "ipvsadm", "ipsec", "ndisc6", "netstat",
+    "nft", "arping", "ethtool", "ipset", "ipvsadm", "ipsec", "ndisc6",
 }  # fmt: skip
 
 

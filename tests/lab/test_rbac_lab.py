@@ -25,13 +25,14 @@ from ko_tui.backend.commands.ko.tuning.query import tuning_check
 from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.names.lookup import find_endpoint
-from ko_tui.backend.model.packets.capture import CaptureRequest, capture
+from ko_tui.backend.model.packets.capture import CaptureRequest, capture, script_argv
 from ko_tui.backend.model.packets.errors import CaptureFailed
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import PolicyRefusal
 from tests.support.lab.api.identity import User
 from tests.support.lab.running import RunningLab
+from tests.support.lab.upgrade import upgraded
 from tests.support.rbac_resources import RBAC
 
 pytestmark = pytest.mark.lab
@@ -60,10 +61,45 @@ def member(running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) ->
         session.close()
 
 
+@pytest.fixture
+def agent(running_lab: RunningLab, member: Cluster) -> Iterator[PodRef]:
+    """The privileged container of Kube-OVN 1.17, with the other pods of that release."""
+    with upgraded(running_lab):
+        member.forget()
+        yield member.node_container("kube-ovn-worker")
+    member.forget()
+
+
+@pytest.mark.slow
+def test_the_node_agent_runs_our_reads_and_no_other_command(
+    running_lab: RunningLab, member: Cluster, agent: PodRef, tmp_path: Path
+) -> None:
+    test_reading_works_and_stays_within_the_admission_policy(running_lab, member, tmp_path)
+    assert agent.container == "agent"
+    assert member.run(agent, ("ip", "xfrm", "policy")).exit_code == 0
+    helper = "/kube-ovn/kubectl-ko-node-agent"
+    refused = (
+        (helper, "--stdio"),
+        (helper, "environment"),
+        ("cat", "/host/proc/uptime"),
+        ("nsenter", "--net=/proc/1/ns/net", "ip", "addr", "show"),
+        ("nft", "list", "ruleset"),
+        ("python3", "-ISc", "pass"),
+        ("sh", "-c", "true"),
+        script_argv("lo", CaptureRequest((), count=1)),
+    )
+    for argv in refused:
+        with pytest.raises(ForbiddenError, match="denied request: ko-tui"):
+            member.source.exec(agent, argv, timeout=10)
+    with pytest.raises(ForbiddenError, match="denied request: ko-tui"):
+        member.source.exec(agent, ("ip", "xfrm", "policy"), stdin=b"x", timeout=10)
+
+
 @pytest.mark.slow
 def test_reading_works_and_stays_within_the_admission_policy(
     running_lab: RunningLab, member: Cluster, tmp_path: Path
 ) -> None:
+    earlier = len(running_lab.audit)
     assert member.namespace == "kube-system"
     assert collect_health(member)
     for line in ("default/client default/server icmp", "default/client svc/kube-system/kube-dns udp 53"):
@@ -76,13 +112,13 @@ def test_reading_works_and_stays_within_the_admission_policy(
     assert not saved.failed, saved.failed
     ran = [
         [value for key, value in parse_qsl(request.query, keep_blank_values=True) if key == "command"]
-        for request in running_lab.audit
+        for request in running_lab.audit[earlier:]
         if request.user == "on-call" and request.path.endswith("/exec")
     ]
     assert len(ran) > 30 and len({program_name(words) for words in ran}) > 8
     lines = [re.compile(line.expression) for line in read_only_patterns()]
     assert [w for w in ran if not any(e.search(SEPARATOR.join(w)) for e in lines)] == []
-    forbidden = [r for r in running_lab.audit if r.user == "on-call" and r.code == 403]
+    forbidden = [r for r in running_lab.audit[earlier:] if r.user == "on-call" and r.code == 403]
     assert [(r.verb, r.path) for r in forbidden] == []
 
 

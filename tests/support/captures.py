@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
+from ko_tui.backend.access.guard.capture import PROGRAM
 from tests.support.lab.places import alive
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
@@ -13,12 +14,12 @@ CLIENT, SERVER, WEB0 = "10.16.0.10", "10.16.0.11", "10.16.0.12"
 
 
 def remote(lab: RunningLab) -> list[int]:
-    """Every tcpdump, and every timeout(1) over one, that runs in the lab's pods."""
+    """Every capture, and every timeout(1) over one, that runs in the lab's pods."""
     found = []
     for node in NODES:
         for pid in lab.cluster.node_place(node.name).pids():
             with suppress(OSError):
                 words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
-                if b"tcpdump" in words and alive(pid):
+                if (b"tcpdump" in words or PROGRAM[-1].encode() in words) and alive(pid):
                     found.append(pid)
     return found

@@ -16,6 +16,7 @@ import pytest
 import re2
 
 from ko_tui.backend.access.cluster.runner import CommandRunner
+from ko_tui.backend.access.guard import capture
 from ko_tui.backend.access.guard.check import check_argv
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
 from ko_tui.backend.access.guard.probe import PROGRAM
@@ -35,8 +36,8 @@ def _expressions(profile: str) -> list[Any]:
 
 
 def is_admitted(argv: Sequence[str]) -> bool:
-    """Return whether the read-only policy admits a command; for tcpdump and the probe, whether theirs does."""
-    profile = "capture" if program_name(argv) == "tcpdump" else "read-only"
+    """Return whether the read-only policy admits a command; for captures and the probe, whether theirs does."""
+    profile = "capture" if program_name(argv) == "tcpdump" or capture.PROGRAM[-1] in argv else "read-only"
     if PROGRAM[-1] in argv:
         profile = "probe"
     line = "\x1f".join(argv)

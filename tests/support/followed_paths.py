@@ -51,7 +51,8 @@ class Node(Cluster):
     def ovs(self, node: str, **_: Any) -> PodRef:
         return PodRef("kube-system", node, "openvswitch")
 
-    cni = ovs
+    def node_container(self, node: str, argv: Sequence[str] = ()) -> PodRef:
+        return self.ovs(node)
 
     def inventory(self, **_: Any) -> Inventory:
         return Inventory((), 0.0)

@@ -272,7 +272,7 @@ class ProxyRefusalError(PodUnreachableError):
 
 
 def wrapper_error(status: int, message: str) -> ExecError:
-    """Return the error for a program that nsenter(1) or sh(1) did not find, or a namespace that was not entered."""
+    """Return the error for a program that timeout, nsenter or sh did not find, or a namespace that was not entered."""
     if status in (126, 127):
         return ProgramStartError(message, tr("The image of this container may not have the program."))
     return ExecError(message, title=tr("Cannot enter the pod's network namespace"))

@@ -13,6 +13,7 @@ from unittest import mock
 
 from ko_tui.backend.access import source as errors
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.node_containers import NODE_AGENT
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
@@ -58,6 +59,8 @@ class ReplayedSource:
         }
 
     def list(self, resource: Resource, **options: Unpack[ListOptions]) -> Listing:
+        if NODE_AGENT in options.get("label_selector", ""):  # the recorded lab has none
+            return Listing(())
         objects = _checked(self._next(list_key(resource, options))).objects
         if objects and (on_page := options.get("on_page")):
             on_page(objects)

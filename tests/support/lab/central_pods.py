@@ -12,13 +12,14 @@ from tests.support.lab import central, workloads
 from tests.support.lab.api.execution import Command
 from tests.support.lab.api.runtime import Sandbox
 from tests.support.lab.cluster import Lab
-from tests.support.lab.image import Image
+from tests.support.lab.image import NODE_AGENT, UNPRIVILEGED, Image
 from tests.support.lab.leaders import Role
 from tests.support.lab.made_pods import MadePods
 from tests.support.lab.places import LabFailed, Place, end, until
 from tests.support.lab.topology import NAMESPACE, NODES, PODS
 
 PARTS = {
+    NODE_AGENT,
     "kube-ovn-cni",
     "kube-ovn-controller",
     "kube-ovn-monitor",
@@ -47,6 +48,8 @@ class ClusterRuntime:
         self.lab = lab
         self.made = MadePods(lab)
         self.image = Image()
+        self.upgraded: set[str] = set()  # the names of the pods that have the image of 1.17
+        self._new_image = Image(UNPRIVILEGED)
 
     def exec_prefix(self, sandbox: Sandbox, container: str) -> list[str]:
         if self.made.has(sandbox):
@@ -61,7 +64,8 @@ class ClusterRuntime:
             raise
 
     def confine(self, sandbox: Sandbox, command: Command) -> Command:
-        return self.image.confine(sandbox.app, command) if sandbox.namespace == NAMESPACE else command
+        image = self._new_image if sandbox.name in self.upgraded else self.image
+        return image.confine(sandbox.app, command) if sandbox.namespace == NAMESPACE else command
 
     def directory(self, sandbox: Sandbox, container: str) -> str:
         return "/"

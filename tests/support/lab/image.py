@@ -1,6 +1,6 @@
 """What a command finds in a pod of Kube-OVN: the programs of its image, its user, and its mounts.
 
-The facts are from dist/images/Dockerfile.base and the chart of each release from 1.12 to 1.16. They apply to commands
+The facts are from dist/images/Dockerfile.base and the chart of each release from 1.12 to 1.17. They apply to commands
 that come through the API. The lab itself runs as root, with all programs of this machine.
 """
 
@@ -22,6 +22,8 @@ from tests.support.lab.places import MOUNTS
 
 Release = tuple[int, ...]
 STRICTEST: Release = (1, 14, 20)  # it permits nothing that another release refuses
+UNPRIVILEGED: Release = (1, 17)
+NODE_AGENT = "kubectl-ko-node-agent"
 
 # By package; of Ubuntu's base only the common ones. The image has no nft, nc, nmap, jq or iperf3.
 PROGRAMS = {
@@ -42,9 +44,10 @@ PROGRAMS = {
     "openvswitch": "ovs-appctl ovs-dpctl ovs-ofctl ovs-vsctl ovs-vswitchd ovsdb-client ovsdb-server ovsdb-tool",
     "ovn": "ovn-appctl ovn-controller ovn-detrace ovn-ic-nbctl ovn-ic-sbctl ovn-nbctl ovn-northd ovn-sbctl ovn-trace",
 }
+_REMOVED_IN_1_17 = {"ncat", "netstat", "tcpdump"}
 # The file capabilities that matter to a user other than root. ip has one too, but drops it for such a user.
 _FILE_CAPABILITIES = {
-    **dict.fromkeys(("conntrack", "ethtool", "ipset"), "+net_admin"),
+    **dict.fromkeys(("conntrack", "ethtool", "ipset", "nft"), "+net_admin"),
     **dict.fromkeys(PROGRAMS["iptables"].split(), "+net_admin,+net_raw"),
     **dict.fromkeys(("arping", "ndisc6", "tcpdump"), "+net_raw"),
     **dict.fromkeys(("nsenter", "sysctl"), "+sys_admin"),
@@ -64,6 +67,7 @@ class Container:
     is_root: bool = False
     mounts: tuple[str, ...] = ()
     sees_node_processes: bool = False
+    has_sys_admin: bool = True
 
 
 # The label app -> the first release with these rights.
@@ -77,6 +81,10 @@ CONTAINERS: dict[str, dict[Release, Container]] = {
         (1, 13): Container(is_root=True, mounts=(_NAMESPACES,), sees_node_processes=True),
         (1, 14, 16): Container(is_root=True, mounts=(_NAMESPACES,)),
         (1, 14, 23): Container(is_root=True, mounts=(_NAMESPACES,), sees_node_processes=True),
+        (1, 17): Container(mounts=(_NAMESPACES,), sees_node_processes=True, has_sys_admin=False),
+    },
+    NODE_AGENT: {
+        (1, 17): Container(is_root=True, mounts=(_NAMESPACES, _CNI_FILES), sees_node_processes=True)
     },
     **{
         app: {(1, 12): Container(is_root=True), (1, 13): Container()}
@@ -107,7 +115,11 @@ class Image:
 
     def has(self, program: str) -> bool:
         """Return whether the image has a program."""
-        return program in " ".join(PROGRAMS.values()).split()
+        return program in self._programs()
+
+    def _programs(self) -> set[str]:
+        programs = set(" ".join(PROGRAMS.values()).split())
+        return programs if self.release < UNPRIVILEGED else programs - _REMOVED_IN_1_17 | {"nft"}
 
     @contextmanager
     def without(self, program: str) -> Iterator[None]:
@@ -136,7 +148,7 @@ class Image:
         directory.chmod(0o755)
         (directory / "empty").mkdir()
         (directory / "bin").mkdir()
-        for name in " ".join(PROGRAMS.values()).split():
+        for name in self._programs():
             (directory / "bin" / name).symlink_to(shutil.which(name, path=PATH) or f"/usr/bin/{name}")
         return directory
 
@@ -166,6 +178,8 @@ def _rights(container: Container, argv: Sequence[str]) -> list[str]:
     program = program_of(argv)
     if program in ("ps", "top") and not container.sees_node_processes:
         return ["unshare", "--pid", "--fork", "--mount-proc"]
+    if program in ("sh", "nsenter", "sysctl") and not container.has_sys_admin:
+        return [*_NOBODY, "--inh-caps=+net_admin", "--ambient-caps=+net_admin"]  # for ipset in a batch
     if container.is_root or program in _USE_DAEMONS or any(word.startswith(MOUNTS) for word in argv):
         return []
     capabilities = _FILE_CAPABILITIES.get(program, "-all")

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 from collections.abc import Callable
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from tests.support.lab.api.runtime import Runtime
 from tests.support.lab.api.server import ApiServer
+from tests.support.lab.api.status import ApiError
 from tests.support.lab.central_pods import ClusterRuntime
 from tests.support.lab.cluster import Database, Lab, clean_stale
 from tests.support.lab.handle import TOKENS, ApiOnlyLab
@@ -19,6 +22,7 @@ from tests.support.lab.leaders import Role
 from tests.support.lab.made_pods import MadePods
 from tests.support.lab.places import until
 from tests.support.lab.real.server import RealServer, assets
+from tests.support.lab.upgrade import upgraded
 
 
 class RunningLab(ApiOnlyLab):
@@ -26,10 +30,12 @@ class RunningLab(ApiOnlyLab):
     and leader labels that follow the real roles. Raises LabUnavailable where no cluster can run.
 
     With ``KUBEBUILDER_ASSETS`` set, a real kube-apiserver and etcd take the place of the lab's own API server.
+    With ``LAB_PODS=1.17``, the pods on the nodes have the rights and programs of that release.
     """
 
     def __init__(self, directory: Path | None = None, *, port: int = 0) -> None:
         self.cluster = self._ovn(directory / "ovn" if directory else None)
+        self._upgrade = ExitStack()
         super().__init__(directory, port=port)
 
     def start(self) -> None:
@@ -39,9 +45,13 @@ class RunningLab(ApiOnlyLab):
         if isinstance(self.server, RealServer):
             self.server.prepare()
         super().start()
+        if os.environ.get("LAB_PODS") == "1.17":
+            self._upgrade.enter_context(upgraded(self))
 
     def stop(self) -> None:
         try:
+            with suppress(ApiError):  # a test has replaced a pod
+                self._upgrade.close()
             super().stop()
         finally:
             self.cluster.stop()

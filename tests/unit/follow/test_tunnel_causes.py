@@ -32,7 +32,9 @@ from ko_tui.backend.commands.follow.nodes import NodeInterfaces, Tap, WatchedNod
 from ko_tui.backend.commands.follow.tunnel.xfrm import find_policy
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.facts.routes import parse_links
+from ko_tui.backend.model.packets.capture import CaptureEvents
 from ko_tui.backend.model.packets.pcap import PcapStream
+from ko_tui.backend.model.packets.targets import CaptureTarget
 from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
@@ -101,14 +103,18 @@ def ping() -> Iterator[TraceResult]:
 @pytest.fixture(autouse=True)
 def two_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     def replay_capture(
-        cluster: RecordedNodes, pod: PodRef, *_: object, on_packets: Any, **__: object
+        cluster: RecordedNodes,
+        target: CaptureTarget,
+        _request: object,
+        events: CaptureEvents,
+        _cancel: object,
     ) -> None:
-        on_packets(list(PcapStream().feed(b64decode(cluster.case[pod.name]["pcap"]))))
+        events.on_packets(list(PcapStream().feed(b64decode(cluster.case[target.node]["pcap"]))))
 
     monkeypatch.setattr(
         "ko_tui.backend.commands.follow.evidence.check_subjects", lambda *_, **__: CheckResult()
     )
-    monkeypatch.setattr(recorder, "run_tcpdump", replay_capture)
+    monkeypatch.setattr(recorder, "run_capture", replay_capture)
 
 
 def points_of(node: str) -> dict[str, CapturePoint | None]:

@@ -15,6 +15,7 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from ko_tui.backend.access.guard import tables
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT, SCRIPT, batch_argv, fits_in_url
 from ko_tui.backend.access.guard.check import check_argv
 from ko_tui.backend.access.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
@@ -22,6 +23,7 @@ from ko_tui.backend.access.guard.probe import PROGRAM
 from ko_tui.backend.access.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
 from ko_tui.backend.access.guard.tables import LIST_NAT_CHAINS, LIST_NFT_TABLES, SMALL_READS
 from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
+from ko_tui.backend.model.packets.capture import CaptureRequest, script_argv
 from ko_tui.cli.entry import main
 from tests.support.admission import ALLOWED, CAPTURER, QUERY, READER, REFUSED, policies
 from tests.support.folders import ROOT
@@ -178,6 +180,19 @@ def test_probe_is_a_profile_of_its_own(
     assert admitting == (["probe"] if is_valid else [])
     assert check_argv(argv).allowed is is_valid
     assert not check_argv(argv, mode="strict").allowed
+
+
+def test_the_capture_script_needs_the_profile_for_captures(policies: dict[str, Admission]) -> None:
+    argv = list(script_argv("eth0", CaptureRequest((), ("tcp port 80",))))
+    admitting = {
+        name for name, policy in policies.items() if policy.admits({"command": argv}, [f"ko-tui:{name}"])
+    }
+    assert admitting == {"capture", "probe"}
+    assert check_argv(argv).allowed and not check_argv(argv, mode="strict").allowed
+    assert not any(re2.fullmatch(pattern, argv[2]) for pattern in tables.CAPTURE.words[3:])
+    argv[2] = "pass"
+    assert not check_argv(argv).allowed
+    assert not policies["capture"].admits({"command": argv}, ["ko-tui:capture"])
 
 
 def test_each_profile_asks_for_no_more_than_it_needs() -> None:

@@ -73,7 +73,9 @@ def test_lookup(monkeypatch: pytest.MonkeyPatch, spec: dict[str, Any], name: str
     for function in ("whole_object", "Pod", "find_endpoint", "ready_pod"):
         monkeypatch.setattr(resolver, function, lambda *_: pod)
     monkeypatch.setattr(resolver, "tool_container", lambda *_: "pinger")
-    cluster = Mock(cni=lambda _: "cni", run=lambda ref, *_, **__: Mock(stdout=FILES[ref], exit_code=0))
+    cluster = Mock(
+        node_container=lambda *_: "cni", run=lambda ref, *_, **__: Mock(stdout=FILES[ref], exit_code=0)
+    )
     client = Mock(kind="node") if pod.spec.host_network else pod
     plan = Mock(client=client, request=Mock(hostname=name), dialled=f"{WEB}:80")
     assert resolver.look_up(cluster, plan, Mock(send=respond)).verdict is verdict
@@ -87,7 +89,7 @@ def test_cancel_ends_the_script_in_the_pod(monkeypatch: pytest.MonkeyPatch) -> N
 
     cluster, source = scripted(script)
     monkeypatch.setattr(attempts, "stack_of", lambda *_: Mock(netns=""))
-    monkeypatch.setattr(cluster, "cni", Mock())
+    monkeypatch.setattr(cluster, "node_container", Mock())
     with pytest.raises(ExecCancelledError):
         Prober(cluster, Mock(vm=""), Cancel()).send("tcp", WEB, 80, 99)
     started, (program, *_, pattern) = source.ran

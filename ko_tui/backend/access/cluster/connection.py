@@ -16,6 +16,7 @@ from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.inventory import ENDPOINTS_OF, Inventory, list_inventory
 from ko_tui.backend.access.cluster.inventory_updates import InventoryEvent, InventoryWatcher
+from ko_tui.backend.access.cluster.node_containers import node_containers
 from ko_tui.backend.access.cluster.object_cache import with_object_cache
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import (
@@ -273,6 +274,14 @@ class Cluster:
     def cni(self, node: str) -> PodRef:
         """Return the kube-ovn-cni container of a node. Raises ComponentNotFoundError."""
         return tool_container(ready_pod(self.app_pods(CNI), node, CNI), CNI)
+
+    def node_container(self, node: str, argv: Sequence[str] = ()) -> PodRef:
+        """Return the container for a command in the kernel of a node; see :func:`node_containers`."""
+        return next(node_containers(self.app_pods, node, argv))
+
+    def run_on_node(self, node: str, argv: Sequence[str], **options: Unpack[RunOptions]) -> CommandRun:
+        """Run a command in :meth:`node_container`."""
+        return self.run(self.node_container(node, argv), argv, **options)
 
     def run(self, pod: PodRef, argv: Sequence[str], **options: Unpack[RunOptions]) -> CommandRun:
         """Run a command in a pod; see :meth:`CommandRunner.run`."""

@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.runner import MAX_FILE_OUTPUT, CommandRun, RunOptions
 from ko_tui.backend.access.replicas.cluster_access import ClusterAccess
-from ko_tui.backend.access.source import Cancel, ExecCancelledError, ExecError, PodRef
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, ExecError, PodRef, ProgramStartError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
@@ -65,6 +65,9 @@ def run_long(
         return run
     except ExecCancelledError:
         return None
+    except ProgramStartError:
+        has_ended = True
+        raise
     except ExecError:
         if cancel.cancelled:
             return None

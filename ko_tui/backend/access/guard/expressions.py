@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.access.guard import batch, probe, tables
+from ko_tui.backend.access.guard import batch, tables
 from ko_tui.backend.access.guard.arguments import OptionPatterns
 
 SEPARATOR = "\x1f"
@@ -51,13 +51,13 @@ def capture_pattern() -> ArgvPattern:
     return ArgvPattern(f"^{_TIMEOUT}{_NETNS}tcpdump{_tail(tables.OPTIONS['tcpdump'])}$", ("tcpdump",))
 
 
-def probe_pattern() -> ArgvPattern:
-    """Return the pattern for ``trace --probe``.
+def script_pattern(program: Sequence[str], command: tables.FixedCommand) -> ArgvPattern:
+    """Return the pattern for a command that starts with ``program``: python3, its options and a fixed script.
 
-    An expression for its script would be costly. It is compared as a word, which fits in only one position.
+    An expression for the script would be costly. It is compared as a word, so no argument may match it.
     """
-    python, options, script = probe.PROGRAM
-    words = _words(tables.FixedCommand((python, options, _OPERAND, *probe.ARGUMENTS)))
+    python, options, script = program
+    words = _words(tables.FixedCommand((python, options, _OPERAND, *command.words[len(program) :])))
     return ArgvPattern(f"^{_TIMEOUT}{_NETNS}{words}$", (script,))
 
 

@@ -12,13 +12,14 @@ from typing import Literal
 
 import yaml
 
+from ko_tui.backend.access.guard import capture, probe, tables
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT
 from ko_tui.backend.access.guard.expressions import (
     ArgvPattern,
     capture_pattern,
     nft_listing_expression,
-    probe_pattern,
     read_only_patterns,
+    script_pattern,
 )
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import JsonObject
@@ -37,7 +38,7 @@ def rbac_yaml(
     """Return the objects of a profile as one YAML stream for ``kubectl apply -f -``."""
     header = (
         f"# Permissions of ko-tui, profile {profile}.\n"
-        "# Note: exec into the openvswitch or cni-server container amounts to root on its node. Without the\n"
+        "# Note: exec into a pod of Kube-OVN's DaemonSets can amount to root on its node. Without the\n"
         "# admission policy, ko-tui's read-only mode guards against mistakes, not against the user.\n"
     )
     manifests = rbac_objects(profile, namespace=namespace, central_namespace=central_namespace, group=group)
@@ -58,9 +59,9 @@ def rbac_objects(
     plurals = [kind.resource.plural for kind in KINDS.values() if kind.resource.group == "kubeovn.io"]
     patterns = read_only_patterns()
     if profile == "probe":
-        patterns.insert(0, probe_pattern())
+        patterns.insert(0, script_pattern(probe.PROGRAM, tables.PROBE))
     if profile in ("capture", "probe"):
-        patterns.append(capture_pattern())
+        patterns = [script_pattern(capture.PROGRAM, tables.CAPTURE), *patterns, capture_pattern()]
     *roles, operator_rules, central_role, central_binding, central_operator_rules, policy, policy_binding = (
         fill_manifests(
             Path(__file__).with_suffix(".yaml"),

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ko_tui.backend.access.guard import probe
+from ko_tui.backend.access.guard import capture, probe
 from ko_tui.backend.access.guard.arguments import OptionPatterns
 from ko_tui.util.data_files import load_toml
 
@@ -112,7 +112,7 @@ _SELECTOR = (
     rf"({ALL_FLOWS}|{OWN_FLOWS}|table=[0-9]{{1,3}}|(reg0|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}})"
 )
 
-# The image has no nft. This requests two kinds of dumps on a socket of NETLINK_NETFILTER, and prints them in hex.
+# Until 1.17, the image has no nft. This requests two kinds of dumps from NETLINK_NETFILTER, and prints them in hex.
 # The first line is the reply to NFT_MSG_GETTABLE (1). Then, for IPv4, IPv6 and each table in the argument, a line has
 # the distinct expressions of NFT_MSG_GETRULE (7) that load a field or search a set: ovn/linux/netlink.py reads them.
 _LOADS = r'rb"(?s)\x01\0(?=(payload\0.{68}|meta\0.{55}|lookup\0))"'
@@ -206,7 +206,11 @@ SMALL_READS = (
     _LIST_NAT_CHAINS,
 )
 PROBE = FixedCommand((*map(re.escape, probe.PROGRAM), *probe.ARGUMENTS), probe=True, in_pods=True)
-"""It is not among FIXED, which the read-only profile admits."""
+CAPTURE = FixedCommand(
+    (*map(re.escape, capture.PROGRAM), INTERFACE, "[0-9]{1,6}", "[0-9]{1,7}", "in|out|inout", capture.FILTER),
+    in_pods=True,
+)
+"""These two are not among FIXED, which the read-only profile admits."""
 PINGER = "/kube-ovn/kube-ovn-pinger"
 PINGER_OPTIONS: list[str] = _ALLOWED["pinger"]
 
@@ -216,7 +220,7 @@ def find_fixed(argv: Sequence[str]) -> FixedCommand | None:
     if argv and argv[0] == PINGER:
         is_allowed = "--mode=job" in argv and all(map(_is_pinger_option, argv[1:]))
         return FixedCommand((PINGER,), probe=True) if is_allowed else None
-    return next((command for command in (*FIXED, PROBE) if command.matches(argv)), None)
+    return next((command for command in (*FIXED, PROBE, CAPTURE) if command.matches(argv)), None)
 
 
 def _is_pinger_option(argument: str) -> bool:

@@ -22,7 +22,13 @@ class EnvironmentVariable(Part, frozen=True):
     value: str = ""
 
 
+class Capabilities(Part, frozen=True):
+    add: tuple[str, ...] = ()
+
+
 class SecurityContext(Part, frozen=True):
+    privileged: bool = False
+    capabilities: Capabilities = Capabilities()
     run_as_user: int | None = None
     run_as_group: int | None = None
 
@@ -32,7 +38,7 @@ class VolumeMount(Part, frozen=True):
 
 
 class Container(Part, frozen=True):
-    """A container. That of a listed or saved pod has no command, arguments, environment, security context or mounts."""
+    """A container. That of a listed or saved pod has no command, arguments, environment or mounts."""
 
     name: str = ""
     image: str = ""

@@ -31,16 +31,29 @@ class _Port(TypedDict, total=False):
     protocol: str
 
 
+class _Capabilities(TypedDict, total=False):
+    add: list[str]
+
+
+class _SecurityContext(TypedDict, total=False):
+    runAsUser: int
+    runAsGroup: int
+    privileged: bool
+    capabilities: _Capabilities
+
+
 class _Container(TypedDict, total=False):
     name: str
     image: str
     ports: list[_Port]
+    securityContext: _SecurityContext
 
 
 class _InitContainer(TypedDict, total=False):
     name: str
     restartPolicy: str
     ports: list[_Port]
+    securityContext: _SecurityContext
 
 
 class _DnsConfig(TypedDict, total=False):
@@ -50,6 +63,8 @@ class _DnsConfig(TypedDict, total=False):
 class _PodSpec(TypedDict, total=False):
     nodeName: str
     hostNetwork: bool
+    hostUsers: bool
+    securityContext: _SecurityContext
     dnsPolicy: str
     dnsConfig: _DnsConfig
     serviceAccountName: str

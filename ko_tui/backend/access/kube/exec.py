@@ -21,7 +21,7 @@ from urllib.parse import quote, urlencode
 from ko_tui.backend.access.kube.api_client import ApiClient
 from ko_tui.backend.access.kube.api_errors import describe_failure
 from ko_tui.backend.access.kube.cancel import Abort
-from ko_tui.backend.access.kube.exec_errors import handshake_error, runtime_error, start_timeout
+from ko_tui.backend.access.kube.exec_errors import handshake_error, start_timeout
 from ko_tui.backend.access.kube.exec_stream import MIN_TIMEOUT_S, ExecRequest, ExecStream, ExecTiming
 from ko_tui.backend.access.kube.http import NETWORK_ERRORS, Exchange, NotConnectedError, Request, root_cause
 from ko_tui.backend.access.source import (
@@ -48,7 +48,7 @@ def run_exec(client: ApiClient, request: ExecRequest, abort: Abort, timing: Exec
         code = stream.run()
     stderr = b"".join(stream.stderr)
     if code in (126, 127) and stderr.startswith(b"timeout: "):  # timeout(1) could not start the program
-        raise runtime_error(stderr.decode("utf-8", "replace").removeprefix("timeout: ").strip())
+        raise wrapper_error(code, stderr.decode("utf-8", "replace").removeprefix("timeout: ").strip())
     if code and stderr.startswith(b"nsenter: "):  # nor could nsenter(1), so the status is not the program's
         raise wrapper_error(code, stderr.decode("utf-8", "replace").strip())
     return ExecResult(b"".join(stream.stdout), stderr, code, (stream.ended_at - exchange.sent_at) * 1000)

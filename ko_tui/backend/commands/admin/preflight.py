@@ -9,13 +9,16 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.audit import audit_path
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import rbac_command
+from ko_tui.backend.access.cluster.node_containers import NoRootContainerError
+from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError, rbac_command
 from ko_tui.backend.access.guard.permissions import PermissionCheck, check_permissions
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
 from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import abbreviate, tr
 
 
 class PermissionRow(Struct, frozen=True):
@@ -67,7 +70,8 @@ class Preflight(Query[PreflightResult], frozen=True):
             namespace = cluster.options.kube_ovn_namespace or "kube-system"
             central = cluster.options.central_namespace
         rows = [_row(check) for check in check_permissions(cluster.source, namespace, central)]
-        ok = all_ok(row.allowed for row in rows if row.needed)
+        unreadable = _unreadable_nodes(cluster)
+        ok = False if unreadable else all_ok(row.allowed for row in rows if row.needed)
         return PreflightResult(
             info.label,
             info.user,
@@ -76,7 +80,7 @@ class Preflight(Query[PreflightResult], frozen=True):
             info.server,
             namespace,
             ok=ok,
-            findings=list(_findings(rows, rbac_command("read-only", namespace, central))),
+            findings=[*_findings(rows, rbac_command("read-only", namespace, central)), *unreadable],
         )
 
 
@@ -93,6 +97,32 @@ def _findings(rows: Sequence[PermissionRow], command: str) -> Iterator[Finding]:
     if unknown := [row.permission for row in rows if row.needed and row.allowed is None]:
         title = tr("Permissions that could not be checked: {names}", names=", ".join(unknown))
         yield Finding(Severity.UNKNOWN, "preflight.unknown", title, facts={"permissions": unknown})
+
+
+def _unreadable_nodes(cluster: Cluster) -> list[Finding]:
+    """Return a finding if kube-ovn-cni is ready on nodes that have no container with the rights to read them."""
+    errors = {}
+    for pod in map(Pod, read_or((), cluster.app_pods, CNI)):  # a refusal is among the permissions
+        try:
+            cluster.node_container(pod.node)
+        except NoRootContainerError as error:
+            errors[pod.node] = error
+        except ComponentNotFoundError:
+            continue  # a fault of the cluster, which status reports
+    if not errors:
+        return []
+    nodes = sorted(errors)
+    first = errors[nodes[0]]
+    title = tr(
+        "Cannot read firewalls, enter pods or capture on {nodes}: {reason}",
+        nodes=abbreviate(nodes, 3),
+        reason=first.what,
+    )
+    return [
+        Finding(
+            Severity.CRITICAL, "preflight.no_root", title, next_step=first.next_step, facts={"nodes": nodes}
+        )
+    ]
 
 
 def _row(check: PermissionCheck) -> PermissionRow:

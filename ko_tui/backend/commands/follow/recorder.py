@@ -19,7 +19,7 @@ from ko_tui.backend.commands.follow.byte_ranges import with_pieces
 from ko_tui.backend.commands.follow.model import ObservedPacket
 from ko_tui.backend.commands.follow.nodes import Tap, WatchedNodes
 from ko_tui.backend.model.facts.chassis import node_of_tunnel
-from ko_tui.backend.model.packets.capture import CaptureRequest, run_tcpdump, tcpdump_command
+from ko_tui.backend.model.packets.capture import CaptureEvents, CaptureRequest, run_capture
 from ko_tui.backend.model.packets.decode import DecodedPacket, GeneveHeader, PacketId, decode
 from ko_tui.backend.model.packets.pcap import LINKTYPE_LINUX_SLL2, CapturedPacket
 from ko_tui.backend.model.packets.targets import CaptureTarget
@@ -52,17 +52,15 @@ class PacketRecorder:
         self._cluster = cluster
         self._nodes = nodes
         self._request = CaptureRequest((), capture_filter, MAX_PACKETS, seconds, _SNAPLEN)
-        self._running: list[tuple[PodRef, LongCommand]] = []
+        self._running: dict[Tap, tuple[PodRef, LongCommand]] = {}
         self._clock_offsets: dict[str, float] = {}  # node -> time.monotonic() minus its clock, at most
 
     def capture(self, tap: Tap) -> None:
         """Run the capture of one tap to its end. If it fails, its node is added to the unwatched ones."""
+        target = CaptureTarget(tap.node, tap.interface, tap.netns)
+        events = CaptureEvents(partial(self._receive, tap), partial(self._start, tap))
         try:
-            pod = self._cluster.cni(tap.node) if tap.netns else self._cluster.ovs(tap.node)
-            command = tcpdump_command(CaptureTarget(pod, tap.interface, tap.netns), self._request)
-            self._running.append((pod, command))
-            receive = partial(self._receive, tap)
-            if run_tcpdump(self._cluster, pod, command, cancel=self.stop, on_packets=receive):
+            if run_capture(self._cluster, target, self._request, events, self.stop):
                 self.has_dropped = True
         except KoError as error:
             self._nodes.unwatched[tap.node] = error.what
@@ -73,7 +71,7 @@ class PacketRecorder:
 
     def flush(self, pool: Executor) -> None:
         """Have every tcpdump exit, so that it delivers the packets that it still holds. Does not wait."""
-        for pod, command in self._running:
+        for pod, command in list(self._running.values()):
             pool.submit(end_long, self._cluster, pod, command, self.stop)
 
     def add(self, packets: Sequence[ObservedPacket]) -> None:
@@ -99,6 +97,9 @@ class PacketRecorder:
             packets.append(packet)
         selected = with_pieces({key for key, seen in first_seen.items() if start <= seen <= end}, packets)
         return [packet for packet in packets if packet.id in selected]
+
+    def _start(self, tap: Tap, pod: PodRef, command: LongCommand) -> None:
+        self._running[tap] = (pod, command)
 
     def _receive(self, tap: Tap, packets: Sequence[CapturedPacket]) -> None:
         with self.changed:

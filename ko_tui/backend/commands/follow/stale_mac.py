@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture, cause
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packets.capture import CaptureRequest, run_tcpdump, tcpdump_command
+from ko_tui.backend.model.packets.capture import CaptureEvents, CaptureRequest, run_capture
 from ko_tui.backend.model.packets.decode import decode
 from ko_tui.backend.model.packets.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.model.packets.targets import CaptureTarget
@@ -26,13 +26,12 @@ def check_reply_mac(
     if not interface or not path.egress_sources:
         return None
     server = path.packet.ip_dst
-    pod = cluster.cni(outside.node) if outside.netns else cluster.ovs(outside.node)
     clients = " or ".join(f"host {address}" for address in sorted(path.egress_sources))
     request = CaptureRequest((), (f"host {server} and ({clients})",), count=8, seconds=2)
     packets: list[CapturedPacket] = []
     with path.recording_unread("tcpdump", outside.node):
-        command = tcpdump_command(CaptureTarget(pod, interface, outside.netns), request)
-        run_tcpdump(cluster, pod, command, cancel=cancel, on_packets=packets.extend)
+        target = CaptureTarget(outside.node, interface, outside.netns)
+        run_capture(cluster, target, request, CaptureEvents(packets.extend), cancel)
     return compare_macs(packets, outside, interface, server)
 
 

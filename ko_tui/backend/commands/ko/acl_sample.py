@@ -151,7 +151,11 @@ def listen_to_acls(cluster: Cluster, node: str, *, cancel: Cancel, on_cookie: Ca
             on_cookie(line.decode("ascii", "replace").strip())
 
     run = run_long(
-        cluster, cluster.cni(node), long_command(argv, _LISTEN_SECONDS), cancel=cancel, on_stdout=on_stdout
+        cluster,
+        cluster.node_container(node),
+        long_command(argv, _LISTEN_SECONDS),
+        cancel=cancel,
+        on_stdout=on_stdout,
     )
     if failure := describe_failure(run):
         raise ClusterError(

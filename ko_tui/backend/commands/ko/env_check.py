@@ -76,28 +76,28 @@ def env_check(cluster: Cluster, *, on_checks: OnFindings = quiet, cancel: Cancel
     return check_all_nodes(cluster, tr("Environment of the nodes"), check_node, on_checks, cancel)
 
 
-def check_node(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
+def check_node(cluster: Cluster, node: str, pod: PodRef, cancel: Cancel | None = None) -> list[Finding]:
     """Return the checks of one node. Raises KoError if its pods do not respond."""
     run = node_runner(cluster, node, cancel)
     ovs = cluster.ovs(node)
     checks = [
-        _cni_configuration(run(cni, ("ls", "/etc/cni/net.d")), node),
+        _cni_configuration(run(pod, ("ls", "/etc/cni/net.d")), node),
         _forwarding(Stack(current_model(cluster), node, "", 4)),
-        *(_ipv4_sysctl(run(cni, ("cat", f"{IPV4_SYSCTLS}/{item.name}")), item, node) for item in SYSCTLS),
-        _checksum_errors(run(cni, ("cat", "/proc/net/snmp")), node),
-        _dns_search(run(cni, ("cat", "/etc/resolv.conf")), node),
+        *(_ipv4_sysctl(run(pod, ("cat", f"{IPV4_SYSCTLS}/{item.name}")), item, node) for item in SYSCTLS),
+        _checksum_errors(run(pod, ("cat", "/proc/net/snmp")), node),
+        _dns_search(run(pod, ("cat", "/etc/resolv.conf")), node),
         # Only ovs-ovn sees the node's processes in every release; kube-ovn-cni does not in 1.14.16 to 1.14.22.
         _security_agents(run(ovs, ("ps", "-eo", "comm")), node),
     ]
     tunnel_ports = run(ovs, ("ovs-appctl", "--timeout=5", "tnl/ports/show"))
-    udp_sockets = [run(cni, ("cat", file)) for file in ("/proc/net/udp", "/proc/net/udp6")]
+    udp_sockets = [run(pod, ("cat", file)) for file in ("/proc/net/udp", "/proc/net/udp6")]
     return [*checks, _geneve_listener(udp_sockets, tunnel_ports, node)]
 
 
 def _cni_configuration(listing: CommandRun, node: str) -> Finding:
     """Check that Kube-OVN's is the only CNI configuration.
 
-    Since Kube-OVN 1.13 the pod does not mount the node's directory, and has an empty one in its place. No run
+    Since Kube-OVN 1.13, kube-ovn-cni does not mount the node's directory, and has an empty one in its place. No run
     can read it there, so the check is skipped: "unknown" would set the exit status of every run.
     """
     result = partial(Finding, key="cni.configuration", title=tr("CNI configuration"), object=node)

@@ -1,4 +1,4 @@
-"""Run a list of checks on every node at once, through its kube-ovn-cni pod."""
+"""Run a list of checks on every node at once."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterator, Mapping
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import CNI, tool_container
+from ko_tui.backend.access.cluster.node_containers import PLAIN_READ
+from ko_tui.backend.access.cluster.pods import CNI
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, unread
@@ -14,7 +15,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
 NodeChecker = Callable[[Cluster, str, PodRef, Cancel | None], list[Finding]]
-"""Returns the checks of a node, given its name and its kube-ovn-cni container. Raises KoError."""
+"""Returns the checks of a node, given its name and a container in its network. Raises KoError."""
 
 
 def check_all_nodes(
@@ -33,11 +34,13 @@ def check_all_nodes(
     pods = {pod.node: pod for pod in map(Pod, cluster.app_pods(CNI))}
     for check in _nodes_without_ready_pod(cluster, pods):
         add(check)
-    ready = {node: tool_container(pod.raw, CNI) for node, pod in pods.items() if pod.is_ready}
+    ready = [node for node, pod in pods.items() if pod.is_ready]
     finished = 0
     is_saved = True
     for node, outcome in map_parallel(
-        ready, lambda node: checker(cluster, node, ready[node], cancel), cancel=cancel
+        ready,
+        lambda node: checker(cluster, node, cluster.node_container(node, PLAIN_READ), cancel),
+        cancel=cancel,
     ):
         finished += 1
         if isinstance(outcome, NotInSnapshotError):

@@ -114,7 +114,9 @@ class EndpointChecks(Struct, frozen=True, dict=True):
             elif error.source != INSIDE_PODS:
                 states[error.node] = RowState.NODE_UNREAD.with_details(error.reason)
             elif error.is_error:
-                states[error.node] = RowState.INSIDE_UNREAD.with_details(error.reason)
+                states[error.node] = replace(
+                    RowState.INSIDE_UNREAD.with_details(error.reason), next_step=error.advice
+                )
         return states
 
 

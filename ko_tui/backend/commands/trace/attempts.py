@@ -80,7 +80,7 @@ class Prober:
         arguments = (protocol, str(ip_address(address)), str(port), str(count), name)
         script = long_command(in_netns(self._stack.netns, *PROGRAM, *arguments), _SECONDS)
         try:
-            run = run_long(cluster, cluster.cni(self._stack.node), script, cancel=self._cancel)
+            run = run_long(cluster, cluster.node_container(self._stack.node), script, cancel=self._cancel)
         except ForbiddenError as error:
             command = rbac_command("probe", cluster.namespace, cluster.central_namespace)
             advice = tr("Apply the output of {command}, and move the user to its group.", command=command)

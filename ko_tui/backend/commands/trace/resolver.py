@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.node_containers import PLAIN_READ
 from ko_tui.backend.access.cluster.object_cache import whole_object
 from ko_tui.backend.access.cluster.pods import PINGER, ready_pod, tool_container
 from ko_tui.backend.access.cluster.tool_errors import require_success
@@ -154,7 +155,7 @@ def _resolver_of(cluster: Cluster, client: Endpoint, spec: PodSpec) -> _Resolver
     if spec.dns_policy == "None":
         base = _Resolver()
     elif spec.dns_policy == "Default" or (spec.host_network and spec.dns_policy != "ClusterFirstWithHostNet"):
-        base = _read_resolv_conf(cluster, cluster.cni(client.node))
+        base = _read_resolv_conf(cluster, cluster.node_container(client.node, PLAIN_READ))
     else:
         base = _cluster_resolver(cluster, client)
     servers = list(filter(is_address, dict.fromkeys((*base.servers, *config.nameservers))))

@@ -4,38 +4,36 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
-from contextlib import suppress
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.node_containers import node_containers
 from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE, tool_container
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS, PodRef, ProgramStartError
 from ko_tui.backend.model.facts.nodes import node_fact
+from ko_tui.backend.model.facts.programs import containers_without
 from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 
 KUBE_PROXY = "kube-proxy"  # the name of its table, and the label of its pods
-_NOT_FOUND = 127  # the exit status of nsenter
 _TIMEOUT = 30.0  # seconds; nft takes about 5 for 5,000 Services
-_IMAGE_AGE = 600.0  # seconds
 
 
 @node_fact
 def nft_listing(cluster: Cluster, node: str, netns: str, table: str) -> str:
     """Return the JSON of the table ``FAMILY NAME``, from the first pod that has nft. Raises UnreadError."""
     argv = in_netns(netns, "nft", "-j", "list", "table", *table.split(" ", 1))
-    without_nft = cluster.cache.get((nft_listing, node), set[PodRef], max_age=_IMAGE_AGE).value
+    without_nft = containers_without(cluster, "nft")
     for pod in _pods_with_access(cluster, node, netns):
-        with suppress(ProgramStartError):
-            if (
-                pod not in without_nft
-                and (run := cluster.run(pod, argv, timeout=_TIMEOUT)).exit_code != _NOT_FOUND
-            ):
-                return require_success(run).stdout
-        without_nft.add(pod)
+        if pod in without_nft:
+            continue
+        try:
+            return require_success(cluster.run(pod, argv, timeout=_TIMEOUT)).stdout
+        except ProgramStartError:
+            without_nft.add(pod)
     reason = tr("No pod with access to the nftables table {table} has nft.", table=table)
     command = shlex.join(word for word in argv if word != "-j")
     advice = tr("List it on {node}: {command}", node=node, command=command)
@@ -44,7 +42,7 @@ def nft_listing(cluster: Cluster, node: str, netns: str, table: str) -> str:
 
 def _pods_with_access(cluster: Cluster, node: str, netns: str) -> Iterator[PodRef]:
     """Yield the containers that can read a namespace. kube-proxy cannot enter that of a pod."""
-    yield cluster.cni(node)
+    yield from node_containers(cluster.app_pods, node, in_netns(netns, "nft"))
     if netns:
         return
     for item in cluster.objects(PODS, namespace=SYSTEM_NAMESPACE, field_selector=f"spec.nodeName={node}"):

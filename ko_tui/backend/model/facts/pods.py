@@ -158,8 +158,8 @@ def is_out_of_reach(error: KoError) -> bool:
 
 @node_fact
 def netns_output(cluster: Cluster, node: str, netns: str, argv: Sequence[str]) -> CommandRun:
-    """Return the output of a command that runs as root in a network namespace; "" is that of the node."""
-    return require_success(cluster.run(cluster.cni(node), in_netns(netns, *argv), timeout=TIMEOUT))
+    """Return the output of a command in a network namespace; "" is that of the node."""
+    return require_success(cluster.run_on_node(node, in_netns(netns, *argv), timeout=TIMEOUT))
 
 
 def _links(model: Model, node: str, netns: str) -> Sequence[Link]:
@@ -168,4 +168,4 @@ def _links(model: Model, node: str, netns: str) -> Sequence[Link]:
 
 @node_fact
 def _has_route(cluster: Cluster, node: str, netns: str, address: str) -> bool:
-    return bool(route_to(cluster, cluster.cni(node), address, netns=netns).hop)
+    return bool(route_to(cluster, cluster.node_container(node), address, netns=netns).hop)

@@ -1,4 +1,4 @@
-"""The network stack of a node or pod, as kube-ovn-cni sees it. Each part is read when it is first needed."""
+"""The network stack of a node or pod. Each part is read when it is first needed."""
 
 from __future__ import annotations
 
@@ -90,9 +90,8 @@ class Stack(Struct, frozen=True):
     def route_now(self, target: str, source: str = "", udp_port: int = 0) -> KernelRoute:
         """Return the kernel's own lookup, which has the MTU that it has learned. Raises ClusterError."""
         cluster = self.model.cluster
-        return route_to(
-            cluster, cluster.cni(self.node), target, source=source, udp_port=udp_port, netns=self.netns
-        )
+        container = cluster.node_container(self.node, in_netns(self.netns, "ip"))
+        return route_to(cluster, container, target, source=source, udp_port=udp_port, netns=self.netns)
 
     def is_local(self, address: str) -> bool:
         """Return whether packets for an address stay in this stack."""
@@ -243,8 +242,7 @@ class Stack(Struct, frozen=True):
 
     def run_now(self, *argv: str) -> CommandRun:
         """Return a new run of a command, as counters need it, with any exit status. Raises ClusterError."""
-        cluster = self.model.cluster
-        return cluster.run(cluster.cni(self.node), in_netns(self.netns, *argv), timeout=TIMEOUT)
+        return self.model.cluster.run_on_node(self.node, in_netns(self.netns, *argv), timeout=TIMEOUT)
 
     def routing_rules(self) -> str:
         """Return the rules as ip-rule(8) prints them."""

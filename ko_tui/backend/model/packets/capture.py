@@ -1,4 +1,4 @@
-"""Run tcpdump in the cluster, for one endpoint or for several at once."""
+"""Capture packets in the cluster, for one endpoint or for several at once."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.long_running import LongCommand, describe_failure, long_command, run_long
 from ko_tui.backend.access.cluster.pods import rbac_command
-from ko_tui.backend.access.cluster.runner import kubectl_line
-from ko_tui.backend.access.source import Cancel, ForbiddenError, PodRef
+from ko_tui.backend.access.cluster.runner import CommandRun, kubectl_line
+from ko_tui.backend.access.guard.capture import FILTER, MAX_IMMEDIATE_SNAPLEN, PROGRAM
+from ko_tui.backend.access.source import Cancel, ForbiddenError, PodRef, ProgramStartError
+from ko_tui.backend.model.facts.programs import containers_without
 from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.model.packets.decode import EndpointPacket, decode
 from ko_tui.backend.model.packets.errors import CaptureFailed
@@ -29,10 +31,9 @@ SNAPLEN = 262  # bytes: all headers of a tunnelled packet, without its payload
 DEFAULT_SECONDS = 300
 MAX_SECONDS = 3600
 MAX_COUNT = 9_999_999
-# In immediate mode each packet takes a slot of the snapshot length, so large ones leave room for too few.
-_MAX_IMMEDIATE_SNAPLEN = 2048
 _DROPPED = regex(r"(?m)^(\d+) packets? dropped by kernel")
-_FILTER_WORD = regex(r"^[A-Za-z0-9_.:/\[\]()!=<>&|+*%^~-]+$")
+_FILTER = regex(FILTER)
+_ALL_PACKETS = "greater 0"
 
 
 class CaptureRequest(Struct, frozen=True):
@@ -46,6 +47,18 @@ class CaptureRequest(Struct, frozen=True):
     file: str = ""  # a pcap file to write
     interface: str = ""  # "" for the endpoint's own
     direction: str = ""  # "in", "out", or "" for both
+
+
+class CaptureEvents(Struct, frozen=True):
+    """The callbacks of one capture.
+
+    The first call of ``on_packets``, which may have no packets, means that it is listening. ``on_start`` gets each
+    command before it runs. ``on_lost`` gets the reason if the connection to the pod is lost.
+    """
+
+    on_packets: Callable[[Sequence[CapturedPacket]], None]
+    on_start: Callable[[PodRef, LongCommand], None] = lambda _pod, _command: None
+    on_lost: Callable[[str], None] | None = None
 
 
 def capture(
@@ -67,14 +80,13 @@ def capture(
     for endpoint, target in zip(request.endpoints, targets, strict=True):
         on_note(tr("{key}: {why}", key=endpoint.key, why=target.description))
     file = PcapFile(Path(request.file)) if request.file else None
-    runner = _CaptureRunner(file, on_seen, on_note)
+    runner = _CaptureRunner(file, on_seen, on_note, on_command)
     try:
         with ThreadPoolExecutor(max(1, len(targets)), thread_name_prefix="ko-capture") as pool:
-            running = []
-            for endpoint, target in zip(request.endpoints, targets, strict=True):
-                command = tcpdump_command(target, request)
-                on_command(kubectl_line(target.pod, command.argv))
-                running.append(pool.submit(runner.run, cluster, endpoint, target.pod, command, cancel))
+            running = [
+                pool.submit(runner.run, cluster, endpoint, target, request, cancel)
+                for endpoint, target in zip(request.endpoints, targets, strict=True)
+            ]
             problems = _wait_for(request.endpoints, running, cancel)
     finally:
         if file is not None:
@@ -82,7 +94,11 @@ def capture(
     if file is not None:
         on_note(file.summary(request.file, partial=bool(problems)))
     if problems and len(problems) == len(targets):
-        raise CaptureFailed(" ".join(problems), tr("For the exact output, see the commands that ran."))
+        first = running[0].exception()
+        advice = first.next_step if isinstance(first, KoError) else ""
+        raise CaptureFailed(
+            " ".join(problems), advice or tr("For the exact output, see the commands that ran.")
+        )
     return problems
 
 
@@ -90,15 +106,25 @@ class _CaptureRunner:
     """Runs captures in parallel threads, and serializes their callbacks and their writes to the file."""
 
     def __init__(
-        self, file: PcapFile | None, on_seen: Callable[[EndpointPacket], None], on_note: Callable[[str], None]
+        self,
+        file: PcapFile | None,
+        on_seen: Callable[[EndpointPacket], None],
+        on_note: Callable[[str], None],
+        on_command: Callable[[str], None],
     ) -> None:
+        self._on_command = on_command
         self._file = file
         self._on_seen = on_seen
         self._on_note = on_note
         self._lock = threading.Lock()
 
     def run(
-        self, cluster: Cluster, endpoint: Endpoint, pod: PodRef, command: LongCommand, cancel: Cancel
+        self,
+        cluster: Cluster,
+        endpoint: Endpoint,
+        target: CaptureTarget,
+        request: CaptureRequest,
+        cancel: Cancel,
     ) -> None:
         """Capture the packets of one endpoint. Blocks until tcpdump exits."""
         announced = False
@@ -118,7 +144,11 @@ class _CaptureRunner:
             with self._lock:
                 self._on_note(tr("{key}: {why}", key=endpoint.key, why=reason))
 
-        run_tcpdump(cluster, pod, command, cancel=cancel, on_packets=on_packets, on_lost=on_lost)
+        def on_start(pod: PodRef, command: LongCommand) -> None:
+            with self._lock:
+                self._on_command(kubectl_line(pod, command.argv))
+
+        run_capture(cluster, target, request, CaptureEvents(on_packets, on_start, on_lost), cancel)
 
 
 def _wait_for(endpoints: Sequence[Endpoint], captures: Sequence[Future[None]], cancel: Cancel) -> list[str]:
@@ -154,7 +184,7 @@ def check_filter(expression: Sequence[str]) -> tuple[str, ...]:
     """Return a pcap-filter(7) expression split into words. Raises UsageError for anything else, such as an option."""
     words = tuple(word for part in expression for word in part.split())
     for word in words:
-        if word.startswith("-") or not _FILTER_WORD.match(word):
+        if word.startswith("-") or not _FILTER.fullmatch(word):
             raise UsageError(
                 tr("{word!r} is not allowed in a capture filter: ko-tui is read-only.", word=word),
                 tr("Only a pcap-filter(7) expression may follow, such as: tcp port 80 and host 10.16.0.5."),
@@ -162,15 +192,10 @@ def check_filter(expression: Sequence[str]) -> tuple[str, ...]:
     return words
 
 
-def tcpdump_command(target: CaptureTarget, request: CaptureRequest) -> LongCommand:
-    """Return the command that runs tcpdump in the target's network namespace, with a time limit."""
-    return long_command(in_netns(target.netns, *tcpdump_argv(target.interface, request)), request.seconds)
-
-
 def tcpdump_argv(interface: str, request: CaptureRequest) -> tuple[str, ...]:
     """Return the arguments of tcpdump(8): pcap to standard output, unbuffered, without name lookups."""
     argv = ["tcpdump", "-nn", "-U", "-s", str(request.snaplen), "-i", interface, "-w", "-"]
-    if 0 < request.snaplen <= _MAX_IMMEDIATE_SNAPLEN:
+    if 0 < request.snaplen <= MAX_IMMEDIATE_SNAPLEN:
         argv.append("--immediate-mode")  # otherwise packets arrive in batches, once a second
     if request.direction:
         argv += ["-Q", request.direction]
@@ -179,21 +204,48 @@ def tcpdump_argv(interface: str, request: CaptureRequest) -> tuple[str, ...]:
     return (*argv, *check_filter(request.filter))
 
 
-def run_tcpdump(
-    cluster: Cluster,
-    pod: PodRef,
-    command: LongCommand,
-    *,
-    cancel: Cancel,
-    on_packets: Callable[[Sequence[CapturedPacket]], None],
-    on_lost: Callable[[str], None] | None = None,
-) -> int:
-    """Run a :func:`tcpdump_command` to its end. Raises CaptureFailed and other ClusterErrors.
+def script_argv(interface: str, request: CaptureRequest) -> tuple[str, ...]:
+    """Return the command that does the same as :func:`tcpdump_argv` in an image without tcpdump."""
+    expression = " ".join(check_filter(request.filter)) or _ALL_PACKETS
+    return (
+        *PROGRAM,
+        interface,
+        str(request.snaplen),
+        str(request.count),
+        request.direction or "inout",
+        expression,
+    )
 
-    Returns how many packets tcpdump missed because its buffer was full; 0 if it was cancelled.
-    ``on_packets`` gets the packets as they arrive. Its first call, which may have no packets, means that tcpdump is
-    listening. ``on_lost`` gets the reason if the connection to the pod is lost.
+
+def run_capture(
+    cluster: Cluster, target: CaptureTarget, request: CaptureRequest, events: CaptureEvents, cancel: Cancel
+) -> int:
+    """Run a capture to its end, with tcpdump if the image has it. Raises CaptureFailed and other ClusterErrors.
+
+    Returns how many packets it missed because its buffer was full; 0 if it was cancelled.
     """
+
+    def run_in(pod: PodRef, argv: Sequence[str]) -> CommandRun | None:
+        command = long_command(in_netns(target.netns, *argv), request.seconds)
+        events.on_start(pod, command)
+        return _stream_packets(cluster, pod, command, events, cancel)
+
+    # The file of tcpdump has the capability for the node's own interfaces, so those do not depend on kube-ovn-cni.
+    pod = cluster.node_container(target.node) if target.netns else cluster.ovs(target.node)
+    without_tcpdump = containers_without(cluster, "tcpdump")
+    if pod not in without_tcpdump:
+        try:
+            return _missed_packets(run_in(pod, tcpdump_argv(target.interface, request)))
+        except ProgramStartError:
+            without_tcpdump.add(pod)
+    return _missed_packets(
+        run_in(cluster.node_container(target.node), script_argv(target.interface, request))
+    )
+
+
+def _stream_packets(
+    cluster: Cluster, pod: PodRef, command: LongCommand, events: CaptureEvents, cancel: Cancel
+) -> CommandRun | None:
     stream = PcapStream()
 
     def on_stdout(chunk: bytes) -> None:
@@ -202,10 +254,10 @@ def run_tcpdump(
         except NotPcap as error:
             raise CaptureFailed(tr("Unexpected output of tcpdump: {error}", error=error)) from error
         if stream.header:  # tcpdump writes the header once its filter is set
-            on_packets(packets)
+            events.on_packets(packets)
 
     try:
-        run = run_long(cluster, pod, command, cancel=cancel, on_stdout=on_stdout, on_lost=on_lost)
+        return run_long(cluster, pod, command, cancel=cancel, on_stdout=on_stdout, on_lost=events.on_lost)
     except ForbiddenError as error:
         if "'ko-tui-read-only'" not in error.what:  # the name of the admission policy in guard/rbac.py
             raise
@@ -216,6 +268,10 @@ def run_tcpdump(
                 command=rbac_command("capture", cluster.namespace, cluster.central_namespace),
             )
         ) from error
+
+
+def _missed_packets(run: CommandRun | None) -> int:
+    """Return the count that a capture has reported. Raises CaptureFailed if it failed."""
     if reason := describe_failure(run):
         raise CaptureFailed(reason)
     return sum(map(int, _DROPPED.findall(run.stderr))) if run else 0

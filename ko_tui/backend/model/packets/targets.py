@@ -1,4 +1,4 @@
-"""Find the container, network namespace and interface in which an endpoint's packets can be captured."""
+"""Find the node, network namespace and interface in which an endpoint's packets can be captured."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.guard.tables import INTERFACE
-from ko_tui.backend.access.source import PodRef
 from ko_tui.backend.model.facts.switch_ports import interface_of
 from ko_tui.backend.model.packets.errors import NoInterface
 from ko_tui.errors import UsageError
@@ -25,9 +24,9 @@ _DPDK_TYPES = ("dpdkvhostuser", "dpdkvhostuserclient", "dpdk")
 class CaptureTarget(Struct, frozen=True):
     """Where tcpdump runs."""
 
-    pod: PodRef
+    node: str
     interface: str
-    netns: str = ""  # the network namespace to enter; "" for that of ``pod``
+    netns: str = ""  # the network namespace to enter; "" for that of the node
     description: str = ""
 
 
@@ -72,10 +71,9 @@ def _default_target(cluster: Cluster, endpoint: Endpoint) -> CaptureTarget:
             tr("{key} is not on any node.", key=endpoint.key),
             tr("Only running pods, VMs and nodes can be captured."),
         )
-    ovs_pod = cluster.ovs(endpoint.node)
     if _uses_node_network(endpoint):
         description = tr("{key} uses the network of node {node}.", key=endpoint.key, node=endpoint.node)
-        return CaptureTarget(ovs_pod, "any", "", description)
+        return CaptureTarget(endpoint.node, "any", "", description)
     row = _ovs_interface(cluster, endpoint)
     name = str(row["name"])
     netns = str((row["external_ids"] or {}).get("pod_netns", ""))
@@ -89,12 +87,12 @@ def _default_target(cluster: Cluster, endpoint: Endpoint) -> CaptureTarget:
                 )
             )
         description = tr("An internal port: {name} inside the pod's network namespace.", name=name)
-        return CaptureTarget(cluster.cni(endpoint.node), name, netns, description)
+        return CaptureTarget(endpoint.node, name, netns, description)
     if endpoint.kind == "pod" and _NETNS.match(netns):
         description = tr("eth0 inside the pod's network namespace.")
-        return CaptureTarget(cluster.cni(endpoint.node), "eth0", netns, description)
+        return CaptureTarget(endpoint.node, "eth0", netns, description)
     description = tr("{name}, the node's side of the port {lsp}.", name=name, lsp=endpoint.lsp)
-    return CaptureTarget(ovs_pod, name, "", description)
+    return CaptureTarget(endpoint.node, name, "", description)
 
 
 def _ovs_interface(cluster: Cluster, endpoint: Endpoint) -> Row:

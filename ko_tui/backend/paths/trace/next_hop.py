@@ -372,7 +372,7 @@ def _learned_mac(cluster: Cluster, address: str) -> str:
 @question_fact
 def _send_probe(cluster: Cluster, node: str, netns: str, address: str) -> CommandRun:
     argv = ("timeout", "-k", "2", "8", "nsenter", f"--net={netns}", *_probe_command(address))
-    return cluster.run(cluster.cni(node), argv, timeout=12)
+    return cluster.run_on_node(node, argv, timeout=12)
 
 
 def _recorded_probe(cluster: Cluster, source: Endpoint, address: str) -> CommandRun:

@@ -7,6 +7,7 @@ from functools import partial
 
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.node_containers import PLAIN_READ
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ko import env_check
 from ko_tui.backend.commands.ko.diagnose.check_groups import CheckGroup
@@ -42,7 +43,9 @@ def settings_groups(
     chosen = limit.admit(sorted(nodes, key=lambda node: node not in suspects))
 
     def run(checker: NodeChecker, node: str) -> list[Finding]:
-        checks = silent.call(node, lambda: checker(cluster, node, cluster.cni(node), cancel))
+        checks = silent.call(
+            node, lambda: checker(cluster, node, cluster.node_container(node, PLAIN_READ), cancel)
+        )
         return [check for check in checks if (check.key, node) not in reported]
 
     groups = [

@@ -31,8 +31,9 @@ from ko_tui.backend.access.source import (
     ProgramStartError,
 )
 from ko_tui.backend.model.finding import OnText, quiet
+from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.files import NewFile, writable
 
@@ -42,6 +43,8 @@ DIRECTORIES = {"kube-ovn": "kube-ovn", "ovn": "ovn", "ovs": "openvswitch"}
 FILE_SECONDS = 300.0
 COMMAND_SECONDS = 20.0
 _REFUSALS = ("Operation not permitted", "Permission denied")
+_NOT_PERMITTED = N_("{program} is not permitted in this pod")
+_NOT_IN_IMAGE = N_("{program} is not in this image")
 MAX_FILE_BYTES = 2 * 1024**3
 LINUX = {
     name: [tuple(command.split()) for command in commands]
@@ -176,9 +179,10 @@ class _Collector:
             yield MissingLog(node, part, tr("the received archive is incomplete: {error}", error=error))
 
     def _run_commands(self, node: str) -> list[MissingLog]:
-        pod = self._cni.get(node) or self._ovs[node]
+        fallback = self._cni.get(node) or self._ovs[node]
         missing: list[MissingLog] = []
         for name, commands in LINUX.items():
+            pod = read_or(fallback, self._cluster.node_container, node, commands[0])
             output, reasons = self._transcript(pod, commands)
             missing += [MissingLog(node, f"linux/{name}", reason) for reason in reasons]
             if self.cancel.cancelled:
@@ -196,8 +200,9 @@ class _Collector:
             output += f"$ {' '.join(argv)}\n"
             try:
                 run = self._cluster.run(pod, argv, timeout=COMMAND_SECONDS, cancel=self.cancel)
-            except ProgramStartError:
-                reasons.append(tr("{program} is not in this image", program=argv[0]))
+            except ProgramStartError as error:
+                is_refused = "not permitted" in error.what  # its file has a capability that the pod lacks
+                reasons.append(tr(_NOT_PERMITTED if is_refused else _NOT_IN_IMAGE, program=argv[0]))
                 output += f"[{reasons[-1]}]\n"
                 break
             except KoError as error:
@@ -210,7 +215,7 @@ class _Collector:
             if run.exit_code != 0:
                 output += f"[status {run.exit_code}]\n"
                 if any(message in run.stderr for message in _REFUSALS):
-                    reasons.append(tr("{program} is not permitted in this pod", program=argv[0]))
+                    reasons.append(tr(_NOT_PERMITTED, program=argv[0]))
         return output, reasons
 
 

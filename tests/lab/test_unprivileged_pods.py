@@ -1,0 +1,90 @@
+"""The pods of Kube-OVN 1.17: with the node agent, halfway through the upgrade, and without the agent.
+
+``make test-release`` also runs the tests of connections, captures and ``follow`` on those pods.
+"""
+
+from __future__ import annotations
+
+import json
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import NODES
+from ko_tui.cli.entry import main
+from tests.lab.command_line import CommandLine
+from tests.lab.ko.test_tcpdump import capture
+from tests.support.captures import WEB0
+from tests.support.lab.image import NODE_AGENT
+from tests.support.lab.running import RunningLab
+from tests.support.lab.topology import WORKER, WORKER2
+from tests.support.lab.upgrade import ALL_NODES, upgraded
+
+pytestmark = pytest.mark.lab
+ENDS = ("default/client", f"node/{WORKER2}", "icmp")
+
+
+@pytest.mark.sample(every=4)
+@pytest.mark.parametrize(
+    ("cni", "agents"), [([WORKER], [WORKER]), (ALL_NODES, ALL_NODES), ([], []), ([WORKER2], ALL_NODES)]
+)
+def test_traces_and_captures_work_at_each_step_of_an_upgrade(
+    running_lab: RunningLab, line: CommandLine, cni: list[str], agents: list[str]
+) -> None:
+    with upgraded(running_lab, cni=cni, agents=agents):
+        assert line(running_lab, "preflight").status == 0
+        assert json.loads(line(running_lab, "trace", *ENDS, "--json").out)["outcome"] == "delivered"
+        words = ("default/client", f"icmp and host {WEB0}", "--also", f"node/{WORKER}", "-c2", "--seconds=20")
+        with capture(running_lab, line, *words, places=2) as process:
+            assert running_lab.cluster.ping("default/client", WEB0, 3)
+            stdout, stderr = process.communicate()
+        assert (process.returncode, len(stdout.splitlines())) == (0, 4), stderr
+
+
+@pytest.mark.sample(every=9)
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("trace", *ENDS),
+        ("preflight",),
+        ("status",),
+        ("why", "default/client"),
+        ("tcpdump", "default/client"),
+        ("tcpdump", f"node/{WORKER}"),
+        ("follow", *ENDS, "--for=1"),
+    ],
+    ids=" ".join,
+)
+def test_a_missing_agent_is_named(running_lab: RunningLab, line: CommandLine, words: tuple[str, ...]) -> None:
+    with upgraded(running_lab, agents=()):
+        result = line(running_lab, *words)
+    assert result.status != 0
+    assert NODE_AGENT in result.out + result.err
+
+
+@pytest.mark.slow
+def test_an_invalid_filter_fails_without_tcpdump(running_lab: RunningLab, line: CommandLine) -> None:
+    with upgraded(running_lab):
+        result = line(running_lab, "tcpdump", "default/client", "port", "and")
+    assert result.status == 3 and "syntax error" in result.err
+
+
+@pytest.mark.slow
+def test_a_snapshot_replays_what_either_container_has_read(
+    running_lab: RunningLab, line: CommandLine, tmp_path: Path
+) -> None:
+    file = str(tmp_path / "saved.kosnap")
+    with upgraded(running_lab, cni=[WORKER]):
+        saved = line(running_lab, "snapshot", "save", file, "--connection", " ".join(ENDS))
+    assert saved.status == 0, saved
+    redacted = str(tmp_path / "redacted.kosnap")
+    assert main(["snapshot", "redact", file, redacted]) == 0
+    with closing(open_session(SessionOptions(snapshots=(redacted,)))) as cluster:
+        containers = [cluster.node_container(node.name).container for node in cluster.objects(NODES)]
+    assert sorted(containers) == ["agent", "cni-server", "cni-server"]
+    line.capsys.readouterr()
+    assert main(["--snapshot", file, "trace", *ENDS, "--json"]) == 0
+    assert json.loads(line.capsys.readouterr().out)["outcome"] == "delivered"
