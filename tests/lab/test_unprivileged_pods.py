@@ -81,8 +81,8 @@ def test_a_snapshot_replays_what_either_container_has_read(
         saved = line(running_lab, "snapshot", "save", file, "--connection", " ".join(ENDS))
     assert saved.status == 0, saved
     redacted = str(tmp_path / "redacted.kosnap")
-    assert main(["snapshot", "redact", file, redacted]) == 0
-    with closing(open_session(SessionOptions(snapshots=(redacted,)))) as cluster:
+    assert main(["--snapshot", file, "snapshot", "save", redacted, "--redact"]) == 0
+    with closing(open_session(SessionOptions(snapshot=redacted))) as cluster:
         containers = [cluster.node_container(node.name).container for node in cluster.objects(NODES)]
     assert sorted(containers) == ["agent", "cni-server", "cni-server"]
     line.capsys.readouterr()
