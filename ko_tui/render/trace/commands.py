@@ -6,17 +6,12 @@ import shlex
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
-
 from ko_tui.catalog import text_for
-from ko_tui.ovn.packet import DEFAULT_TTL, TCP_SYN, Protocol
 from ko_tui.render.lines import Line, section
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
-
-_KUBECTL_KO_PROTOCOLS = (Protocol.ICMP, Protocol.TCP, Protocol.UDP)
 
 
 def command_lines(result: TraceResult, *, next_steps: bool = True, commands: bool = True) -> list[Line]:
@@ -52,24 +47,5 @@ def shell_commands(result: TraceResult) -> list[str]:
 
 
 def trace_command(plan: TracePlan) -> str:
-    """Return ``kubectl ko trace ...`` for a packet, or ``ko-tui trace ...`` if kubectl ko cannot express it."""
-    request = plan.request
-    packet = plan.packet
-    if not _fits_kubectl_ko(plan):
-        return shlex.join(["ko-tui", "trace", *(arg for arg in shlex.split(request.line()) if arg != "->")])
-    source = f"node//{plan.source.name}" if plan.source.kind == "node" else plan.source.key
-    mac = [request.dst_mac] if request.dst_mac else []
-    port = [str(packet.dst_port)] if packet.dst_port else []
-    return shlex.join(["kubectl", "ko", "trace", source, packet.ip_dst, *mac, str(packet.protocol), *port])
-
-
-def _fits_kubectl_ko(plan: TracePlan) -> bool:
-    request = plan.request
-    with_defaults = replace(
-        request, ttl=DEFAULT_TTL, tcp_flags=TCP_SYN, ct=(), src_ip="", src_mac="", src_port=0
-    )
-    return (
-        request == with_defaults
-        and plan.packet.protocol in _KUBECTL_KO_PROTOCOLS
-        and plan.source.kind in ("pod", "node")
-    )
+    """Return ``ko-tui trace ...`` for a packet."""
+    return shlex.join(["ko-tui", "trace", *(arg for arg in shlex.split(plan.request.line()) if arg != "->")])

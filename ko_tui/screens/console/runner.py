@@ -14,6 +14,7 @@ from ko_tui.backend.access.cluster.tool_calls import ToolCall, prepare_call
 from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
+from ko_tui.plugin_aliases import expand_alias
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.console.completion import WATCH, output_language
@@ -240,4 +241,4 @@ def _split(command: str) -> list[str]:
                 tr("This is not a shell: {sign} does not work here.", sign=argument),
                 tr("Press / to search the output, s to save it to a file."),
             )
-    return argv
+    return expand_alias(argv) if argv[:1] == ["exec"] else argv

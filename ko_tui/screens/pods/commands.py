@@ -120,7 +120,7 @@ def shell_commands(endpoint: Endpoint | None) -> list[str]:
     commands = [["kubectl", "get", kind, *namespace, endpoint.name, "-o", "yaml"]]
     if endpoint.lsp:
         commands += [
-            ["kubectl", "ko", "nbctl", "find", "Logical_Switch_Port", f'name="{endpoint.lsp}"'],
-            ["kubectl", "ko", "sbctl", "find", "Port_Binding", f'logical_port="{endpoint.lsp}"'],
+            ["ko-tui", "nbctl", "find", "Logical_Switch_Port", f'name="{endpoint.lsp}"'],
+            ["ko-tui", "sbctl", "find", "Port_Binding", f'logical_port="{endpoint.lsp}"'],
         ]
     return [*map(shlex.join, commands), *listings]

@@ -103,7 +103,9 @@ async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Ru
         await driven.press("escape")
         await driven.command("nbctl --columns=name list Logical_Router")
         await driven.sees("Console › nbctl --columns=name", "ovn-cluster")
-        await driven.command("kubectl ko nb kick ab12")
+        await driven.command("kubectl ko exec nbctl -- ls-list")
+        await driven.sees("Console › nbctl ls-list", "ovn-default")
+        await driven.command("kubectl ko db nb kick ab12")
         await driven.sees("runs only in a shell")
 
 

@@ -233,7 +233,7 @@ def test_copied_commands_are_lines_for_a_shell() -> None:
     result = trace_request(session, parse_line("default/server prod/api tcp 80"))
     odd = prepare_trace(session, parse_line("default/server prod/api tcp 80 ttl=1"))
     first, second = shell_commands(result)[:2]
-    assert first == "kubectl ko trace default/server 10.16.0.20 tcp 80"
+    assert first == "ko-tui trace default/server prod/api:80 tcp"
     assert tuple(shlex.split(second)) == result.plan.ovn_trace
     assert trace_command(odd) == "ko-tui trace default/server prod/api:80 tcp ttl=1"
     assert first in as_text(result)

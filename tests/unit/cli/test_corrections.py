@@ -24,7 +24,7 @@ from ko_tui.cli.entry import main
         ("describe subnet join", "ko-tui why subnet join?"),
         ("get secrets --context=prod --no-cache", "kubectl get secrets --context=prod?"),
         ("--lang en logs -f deploy/api -n prod", "kubectl logs deploy/api -n prod | ko-tui explain"),
-        ("logs", "kubectl logs POD | ko-tui explain"),
+        ("logs -f", "kubectl logs POD | ko-tui explain"),
         ("exec client -- curl web", "ko-tui trace client http://web"),
         ("help metrics", "ko-tui status -o prometheus?"),
         ("logs kube-ovn-controller --tail 20", "logs -n kube-system deploy/kube-ovn-controller --tail 20 |"),

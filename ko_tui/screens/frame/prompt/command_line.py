@@ -15,6 +15,7 @@ from ko_tui.backend.model.names.application_errors import error_target
 from ko_tui.errors import UsageError
 from ko_tui.global_options import COMMON_OPTIONS
 from ko_tui.i18n import for_shell, tr
+from ko_tui.plugin_aliases import expand_alias
 from ko_tui.queries import QUERIES
 from ko_tui.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.render.folding import FRAME
@@ -23,7 +24,7 @@ from ko_tui.screens.frame.prompt.advice import needs_shell
 from ko_tui.screens.frame.prompt.command_routes import find_route, line_for_kind, query_name
 from ko_tui.screens.frame.prompt.inline_query import help_lines
 from ko_tui.screens.frame.prompt.session_options import check_session_options, session_options_in
-from ko_tui.screens.frame.prompt.words import split_filter, split_words
+from ko_tui.screens.frame.prompt.words import PROGRAM_PREFIX, split_filter, split_words
 from ko_tui.screens.registry import every_command, make_screen
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command
@@ -60,6 +61,23 @@ class CommandHost(GuidedScreen, Protocol):
 
 def run_typed(screen: CommandHost, typed: TypedCommand) -> None:
     """Run a line that was typed on a screen. Raises UsageError for words that its command does not take."""
+    line = _without_alias(typed)
+    if line:
+        screen.run_line(line)
+    else:
+        _run_command(screen, typed)
+
+
+def _without_alias(typed: TypedCommand) -> str:
+    """Return the line that an alias stands for, or "". A command of the screen, such as ``:logs``, comes first."""
+    words = [*typed.before, typed.name, *split_words(typed.args)]
+    if typed.command and typed.name not in QUERIES and not PROGRAM_PREFIX.match(typed.line):
+        return ""
+    expanded = expand_alias(words)
+    return "" if sorted(expanded) == sorted(words) else shlex.join(expanded)
+
+
+def _run_command(screen: CommandHost, typed: TypedCommand) -> None:
     name = query_name(typed.name, typed.command)
     if not name and error_target(typed.line):  # not kept in the history: a URL can contain a password
         _run_query(screen, typed._replace(before=[], args=shlex.quote(typed.line)), "explain")

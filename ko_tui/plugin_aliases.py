@@ -1,0 +1,164 @@
+"""The commands of the ``kubectl ko`` of Kube-OVN 1.17, as aliases. Source: kube-ovn docs/kubectl-ko.md.
+
+An alias only rewrites words, so the parser, the guard and the confirmation of its command apply.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from ko_tui.errors import UsageError
+from ko_tui.global_options import COMMON_OPTIONS, select_options, without_options
+from ko_tui.i18n import N_, tr
+
+
+class Flag(NamedTuple):
+    """A flag with a value, which becomes that of ``option``, or else an argument. ``convert`` raises UsageError."""
+
+    option: str = ""
+    convert: Callable[[str], str] = str
+    default: str = ""
+    is_required: bool = False
+    is_repeated: bool = False
+
+
+class Alias(NamedTuple):
+    """The words of a ``command``, and the flags that differ from its own. One without a value maps to a word."""
+
+    command: str
+    flags: Mapping[str, Flag | str] = {}
+
+
+def _endpoint(url: str) -> str:
+    if parts := re.fullmatch(r"(tcp|udp)://(?:([\d.]+)|\[([\w:.]+)\]):(\d+)", url):
+        return "-".join(filter(None, parts.groups()))
+    raise UsageError(
+        tr("{part!r} is not a valid target.", part=url), tr("Use tcp://IP:PORT or udp://IP:PORT.")
+    )
+
+
+def _seconds(duration: str) -> str:
+    if parts := re.fullmatch(r"(?:(\d{1,4})m)?(?:(\d{1,4})s)?", duration):
+        return str(60 * int(parts[1] or 0) + int(parts[2] or 0))
+    raise UsageError(tr("Invalid duration: {value}.", value=duration), tr("For example: 5s or 1m."))
+
+
+_ON_NODE = {"--node": Flag(is_required=True)}
+_READ_ONLY = {"--read-only": "--no-probes"}
+ALIASES: Mapping[str, Alias] = {
+    **{f"exec {tool}": Alias(tool.replace("-", "")) for tool in ("nbctl", "sbctl", "ic-nbctl", "ic-sbctl")},
+    **{f"exec {tool}": Alias(tool, _ON_NODE) for tool in ("vsctl", "ofctl", "dpctl", "appctl")},
+    "db health": Alias("nb dbstatus"),
+    **{
+        f"db {words}": Alias(words)
+        for words in ("nb status", "sb status", "nb kick", "sb kick", "nb restore")
+    },
+    **{f"db {words}": Alias(words, {"--output": Flag()}) for words in ("nb backup", "sb backup")},
+    "diagnose cluster": Alias("diagnose all", _READ_ONLY),
+    "diagnose node": Alias("diagnose node", _READ_ONLY),
+    "diagnose subnet": Alias("diagnose subnet", _READ_ONLY),
+    "diagnose connectivity": Alias(
+        "diagnose IPPorts", {"--target": Flag(convert=_endpoint, is_required=True, is_repeated=True)}
+    ),
+    "diagnose environment": Alias("env-check"),
+    "logs": Alias(
+        "log", {"--component": Flag(default="all"), "--output-dir": Flag("--output", "{}/".format)}
+    ),
+    "restart": Alias("reload"),
+    "perf run": Alias("perf", {"--image": Flag(), "--duration": Flag("--seconds", _seconds)}),
+    "perf recovery": Alias("perf --parts=none --kill-leaders"),
+    "acl decode": Alias("acl-sample decode"),
+    "acl listen": Alias("acl-sample listen"),
+}
+_UNSUPPORTED = {
+    "--dry-run": N_(
+        "Omit it and --yes: ko-tui shows its plan, and changes the cluster only after you confirm."
+    ),
+    "--source-node": N_("ko-tui nb restore uses the most recent member, or a backup file."),
+    "--skip-kube-proxy": N_("Set WITHOUT_KUBE_PROXY=true instead."),
+}
+_HELP = {"-h", "--help"}
+
+
+def expand_alias(args: Sequence[str]) -> list[str]:
+    """Return a command line in the words of ko-tui; unchanged if it has no alias. Raises UsageError."""
+    end = args.index("--") if "--" in args else len(args)
+    words = sorted(without_options(args[:end], COMMON_OPTIONS), key=_HELP.__contains__)
+    name = _alias_name(words)
+    if not name:
+        return list(args)
+    alias = ALIASES[name]
+    command = alias.command.split()
+    options = select_options(args[:end], COMMON_OPTIONS)
+    if _HELP.intersection(words):
+        return [*options, "--help", command[0]]
+    _refuse_unsupported(args[:end])
+    translated, others = _translate_flags(name, words[len(name.split()) :])
+    if name == "logs" and _is_for_pod(others):
+        return list(args)
+    if words[0] != "exec":
+        return [*options, *command, *translated, *others, *args[end:]]
+    if others:
+        raise UsageError(
+            tr("{command} does not take {word}.", command=name, word=others[0]),
+            tr("Put the arguments of the tool after --."),
+        )
+    return [*options, *command, *translated, *args[end + 1 :]]
+
+
+def _is_for_pod(words: Sequence[str]) -> bool:
+    """Return whether the words after ``logs`` are those of ``kubectl logs``."""
+    return bool(words) and words[0] != "-o" and not words[0].startswith("--")
+
+
+def _alias_name(words: Sequence[str]) -> str:
+    for name in ALIASES:
+        if list(words[: name.count(" ") + 1]) == name.split():
+            return name
+    if words and words[0] in ("db", "acl"):
+        names = ", ".join(name for name in ALIASES if name.startswith(f"{words[0]} "))
+        raise UsageError(
+            tr("Unknown command: {words}.", words=" ".join(words)), tr("Use one of: {names}.", names=names)
+        )
+    return ""
+
+
+def _refuse_unsupported(args: Sequence[str]) -> None:
+    for word, following in zip(args, [*args[1:], "-"], strict=True):
+        flag = word.partition("=")[0]
+        if flag in _UNSUPPORTED:
+            raise UsageError(tr("ko-tui does not support {option}.", option=flag), tr(_UNSUPPORTED[flag]))
+        if word == "--yes" and following.startswith("-"):
+            raise UsageError(
+                tr("--yes needs the name of the target."), tr("Omit it to see the plan and that name.")
+            )
+
+
+def _translate_flags(name: str, words: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return the words for the flags with values, and the others, which are left to the parser of the command."""
+    flags = ALIASES[name].flags
+    values: dict[str, list[str]] = {}
+    others = []
+    remaining = iter(words)
+    for word in remaining:
+        key, sign, value = word.partition("=")
+        if isinstance(flags.get(key), Flag):
+            values.setdefault(key, []).append(value if sign else next(remaining, ""))
+        else:
+            others.append(str(flags.get(word, word)))
+    translated: list[str] = []
+    for key, flag in flags.items():
+        if isinstance(flag, Flag):
+            translated += _flag_words(key, flag, values.get(key, []))
+    return translated, others
+
+
+def _flag_words(key: str, flag: Flag, values: Sequence[str]) -> Iterator[str]:
+    if any(value[:1] in ("", "-") for value in values) or (flag.is_required and not values):
+        raise UsageError(tr("Specify {option} with a value.", option=key))
+    if len(values) > 1 and not flag.is_repeated:
+        raise UsageError(tr("Specify {option} only once.", option=key))
+    if value := ",".join(map(flag.convert, values)) or flag.default:
+        yield f"{flag.option}={value}" if flag.option else value
