@@ -82,6 +82,8 @@ icmp type ~ echo-request; icmpv6 type ~ { echo-reply, 1 }; meta nfproto ~ ipv6; 
 meta iifname ~ "eth*"; meta oifname ~ { "ovn0", "lo" }; meta mark & 6 ~ 4; meta mark | 1 ~ 5; meta mark ^ 1 ~ 4
 ct state ~ new; ct state established,untracked; ct state ~ { new, invalid }; ct status dnat; ct status ! snat
 ct status & dnat == dnat; ct mark ~ 2; ct original ip daddr ~ 172.18.0.12; ct original ip6 daddr ~ fc00:18::12
+ct status ! snat ct original ip saddr ~ 172.18.0.1; ct status ! snat ct original ip6 saddr ~ fc00:18::1
+meta l4proto tcp ct original proto-dst ~ 80; ct protocol ~ tcp; ct original protocol ~ icmp
 fib saddr type ~ local; fib daddr type ~ { unicast, multicast }; ip daddr . meta l4proto . th dport ~ @services"""
 NFT_RECEIVED = """fib saddr oif missing; fib saddr . iif oif exists; fib saddr . mark oif ~ eth0
 fib saddr . mark . iif oif missing"""

@@ -73,10 +73,11 @@ class Flow(NamedTuple):
     address: str
     port: int = OPEN_PORT
     protocol: str = "tcp"
+    bound: str = ""  # another source than the usual one
 
     @property
     def source(self) -> str:
-        return SOURCES[self.sender][":" in self.address]
+        return self.bound or SOURCES[self.sender][":" in self.address]
 
 
 def _unshare() -> None:
@@ -92,6 +93,7 @@ class Network:
             name: resources.enter_context(ThreadPoolExecutor(1, initializer=_unshare)) for name in SOURCES
         }
         self.source_port = 5000
+        self.peer = ""  # the client of the last TCP connection, as its server sees it
         self.runs: list[CommandRun] = []
         self.read = cache(self._read)
         ids = {
@@ -178,7 +180,9 @@ class Network:
         ready, _, _ = select.select(self._servers, [], [], seconds)
         for server in ready:
             if server.type == socket.SOCK_STREAM:
-                self._resources.enter_context(server.accept()[0])
+                connection, peer = server.accept()
+                self._resources.enter_context(connection)
+                self.peer = peer[0].removeprefix("::ffff:")
             else:
                 server.sendto(*server.recvfrom(99))
         return bool(ready)

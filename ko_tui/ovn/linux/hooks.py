@@ -139,7 +139,7 @@ def _translate(hook: Hook, way: Way) -> Way:
 
 def _change_destination(packet: KernelPacket, address: str, port: int) -> KernelPacket:
     changed = _sent_to(packet, address or packet.destination, port or packet.port)
-    return packet if changed == packet else replace(changed, asked=packet.destination)
+    return packet if changed == packet else replace(changed, asked=packet.destination, asked_port=packet.port)
 
 
 def _change_source(packet: KernelPacket, address: str, port: int) -> KernelPacket:

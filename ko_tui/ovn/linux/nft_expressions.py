@@ -140,6 +140,11 @@ def _bits(flags: Mapping[str, int], names: Iterable[str]) -> int:
     return sum(flags.get(name.lower(), 0) for name in names)
 
 
+def _original_source(packet: KernelPacket) -> IPv4Address | IPv6Address | None:
+    """Return the address of the client; None after SNAT, since the packet does not keep it."""
+    return None if packet.has_snat else ip_address(packet.destination if packet.is_reply else packet.source)
+
+
 def _reverse_path(flags: Sequence[str]) -> _Field:
     def device(packet: KernelPacket, context: Context) -> str:
         devices = context.reverse_devices(packet, uses_mark="mark" in flags)
@@ -189,6 +194,11 @@ FIELDS: Mapping[str, _Field] = {
     "ct mark": _of("ct", lambda packet: packet.ct_mark),
     "ct original ip daddr": _of("ct ip", lambda packet: ip_address(packet.original_destination)),
     "ct original ip6 daddr": _of("ct ip6", lambda packet: ip_address(packet.original_destination)),
+    "ct original ip saddr": _of("ct ip", _original_source),
+    "ct original ip6 saddr": _of("ct ip6", _original_source),
+    "ct original proto-dst": _of("ct", lambda packet: packet.original_port or None),
+    "ct protocol": _of("ct", lambda packet: packet.ip_protocol),
+    "ct original protocol": _of("ct", lambda packet: packet.ip_protocol),
     "fib saddr type": lambda packet, context: context.kernel.address_type(packet.source),
     "fib daddr type": lambda packet, context: context.kernel.address_type(packet.destination),
 }

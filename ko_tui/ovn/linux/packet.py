@@ -83,6 +83,7 @@ class KernelPacket(Struct, frozen=True):
     route_mark: int = 0  # with which the packet of a socket was last routed
     other_marks: tuple[Marks, ...] = ()
     owner: SocketOwner = SocketOwner()
+    asked_port: int = 0  # the port of ``asked``
 
     @property
     def family(self) -> int:
@@ -132,6 +133,10 @@ class KernelPacket(Struct, frozen=True):
     @property
     def original_destination(self) -> str:
         return self.asked or (self.source if self.is_reply else self.destination)
+
+    @property
+    def original_port(self) -> int:
+        return self.asked_port or (self.source_port if self.is_reply else self.port)
 
     @property
     def marks(self) -> list[Marks]:

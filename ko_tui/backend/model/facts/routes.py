@@ -57,6 +57,7 @@ class Link(NamedTuple):
     mac: str = ""
     uses_arp: bool = True
     has_xdp: bool = False
+    deprecated: tuple[str, ...] = ()  # the addresses that IPv6 avoids as a source
 
 
 def parse_links(text: str) -> list[Link]:
@@ -82,6 +83,7 @@ def parse_links(text: str) -> list[Link]:
                     mac,
                     "NOARP" not in line,
                     f" mtu {mtu} xdp" in line,
+                    tuple(re.findall(r"inet6 ([\da-f:]+).* deprecated", section)),
                 )
             )
     return links

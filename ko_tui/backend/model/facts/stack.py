@@ -45,6 +45,7 @@ from ko_tui.util.last_parsed import LastParsed
 T = TypeVar("T")
 
 NO_FORWARDING = "kernel.no_forwarding"  # the key of that fault in all commands
+KUBE_OVN = "kube-ovn"  # its table of nftables
 IGNORE_PINGS = {4: "net.ipv4.icmp_echo_ignore_all", 6: "net.ipv6.icmp.echo_ignore_all"}
 _IPVS_DEVICE = "kube-ipvs0"  # without it, ipvsadm would only load its kernel module
 _WITHOUT_NAT = (*FILTERING_TABLES, "security")
@@ -194,6 +195,11 @@ class Stack(Struct, frozen=True):
             is_of_iptables = family in ("ip", "ip6") and name in IPTABLES_TABLES and not needs_nft
             if not is_of_iptables and name != KUBE_PROXY:
                 yield self.nft_table(f"{family} {name}")
+
+    def kube_ovn_table(self) -> NftTable | None:
+        """Return the table that kube-ovn-cni 1.17 can use in place of iptables; None if there is none."""
+        is_listed = any(table[:2] == (self._nft_family, KUBE_OVN) for table in self._listed_tables())
+        return self.nft_table(f"{self._nft_family} {KUBE_OVN}") if is_listed else None
 
     def nft_table(self, table: str) -> NftTable:
         """Return the table ``FAMILY NAME`` of nftables."""

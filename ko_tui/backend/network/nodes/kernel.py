@@ -19,11 +19,13 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.linux.netfilter import Table
+from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.ovn.verdict import Verdict
 
 IPTABLES = "iptables"
 MAX_NODES = 10  # in a larger cluster, only a named node is read: kube-proxy makes the table large
 _MASQUERADE_CHAIN = "OVN-POSTROUTING"
+_NFT_MASQUERADE_CHAIN = "nat-postrouting"
 _PROXY_CHAINS = {"KUBE-SERVICES": "KUBE-SVC-", "KUBE-NODEPORTS": "KUBE-EXT-"}  # and where their rules jump
 
 
@@ -48,7 +50,7 @@ class NodeKernel(Subject, frozen=True):
 
         if not self.is_read(model):
             return ()
-        reads: list[Callable[[], object]] = [stack.routes]
+        reads: list[Callable[[], object]] = [stack.routes, partial(_nft_table, stack)]
         for family in {4, *read_or((), _families, model)}:
             of_family = Stack(model, self.node, "", family)
             reads += (partial(of_family.tables, "nat"), of_family.device_settings)
@@ -75,9 +77,11 @@ class NoNatRules(Problem, frozen=True):
     key = "node.no_nat_rules"
     title = N_("Node {node} lacks the NAT rules of kube-ovn-cni")
     many = N_("{count} nodes lack the NAT rules of kube-ovn-cni")
-    evidence = N_("iptables chain {chain} is empty or unused")
+    evidence = N_("chain {chain} is empty or unused")
     effect = N_("natOutgoing does not work there.")
-    advice = N_("kube-ovn-cni writes them every 3 s. Look for iptables errors in its log on {node}.")
+    advice = N_(
+        "kube-ovn-cni restores them every 3 s, with nftables every 5 min. Look for errors in its log on {node}."
+    )
     chain: str
 
 
@@ -135,7 +139,7 @@ def check_routes(model: Model, kernel: NodeKernel) -> Sequence[Problem]:
 
 @NodeKernel.check
 def check_kernel(model: Model, kernel: NodeKernel) -> Sequence[Problem]:
-    """Check a node on which kube-ovn-cni has created its chains of iptables."""
+    """Check a node on which kube-ovn-cni has created its chains."""
     return _check_stack(model, kernel, _nat_problems, IPTABLES)
 
 
@@ -187,7 +191,7 @@ def _forwarding_problems(families: Sequence[int], stack: Stack, kernel: NodeKern
     corrections = []
     for family in families:
         of_family = Stack(stack.model, stack.node, "", family)
-        if not read_if_available(True, of_family.forwards, "ovn0") and _own_tables(of_family.tables("nat")):
+        if not read_if_available(True, of_family.forwards, "ovn0") and _has_own_chains(of_family):
             settings.append(f"{of_family.forwarding_setting('ovn0')}=0")
             corrections += [f"{of_family.forwarding_setting(device)}=1" for device in ("all", "ovn0")]
     if settings:
@@ -198,7 +202,26 @@ def _own_tables(tables: Iterable[Table]) -> list[Table]:
     return [table for table in tables if _MASQUERADE_CHAIN in table.policies]
 
 
+def _has_own_chains(stack: Stack) -> bool:
+    return bool(_own_tables(stack.tables("nat")) or _nft_table(stack))
+
+
+def _nft_table(stack: Stack) -> NftTable | None:
+    """Return Kube-OVN's table of nftables. It is not looked for while its rules of iptables are in use."""
+    if any(_MASQUERADE_CHAIN not in _broken_chains(table) for table in _own_tables(stack.tables("nat"))):
+        return None
+    return read_if_available(None, stack.kube_ovn_table)
+
+
 def _nat_problems(stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:
+    native = _nft_table(stack)
+    if native is None:
+        yield from _iptables_problems(stack, kernel)
+    elif native.rules(_NFT_MASQUERADE_CHAIN) == []:
+        yield NoNatRules(kernel, f"{native.name} {_NFT_MASQUERADE_CHAIN}")
+
+
+def _iptables_problems(stack: Stack, kernel: NodeKernel) -> Iterator[Problem]:
     tables = _own_tables(stack.tables("nat"))
     if any(table.omitted and _broken_chains(table) for table in tables):  # only all chains prove it
         tables = _own_tables(stack.whole_tables("nat"))

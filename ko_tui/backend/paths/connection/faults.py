@@ -196,7 +196,7 @@ NO_MASQUERADE = Fault(
     "nat",
     N_("no rule translates {address}"),
     N_("{place} sends it out with the pod's address {address}, although subnet {subnet} has natOutgoing."),
-    N_("kube-ovn-cni writes the missing iptables rules. Check it on that node: ko-tui why {place}"),
+    N_("kube-ovn-cni writes the missing NAT rules. Check it on that node: ko-tui why {place}"),
     Verdict.UNKNOWN,  # the physical network may have a route to the pods
 )
 NOT_TRACKED = Fault(

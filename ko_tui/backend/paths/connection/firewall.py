@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.model.facts.nftables import KUBE_PROXY
-from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.facts.stack import KUBE_OVN, Stack
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting
 from ko_tui.i18n import tr
@@ -73,7 +73,12 @@ class Firewall:
             if not request.is_reply:
                 ack = replace(request, phase="ack", state=request.state.replace("NEW", "ESTABLISHED"))
                 ack = ack.with_marks(own.of_connection if ack.is_raw else own for own in marks)
-                ack = replace(ack, asked=translated.asked, has_snat=self._handshake[-1].after.has_snat)
+                ack = replace(
+                    ack,
+                    asked=translated.asked,
+                    asked_port=translated.asked_port,
+                    has_snat=self._handshake[-1].after.has_snat,
+                )
                 marks = self.pass_hook(hook._replace(restored=translated), ack).marks
 
     def filter_discovery(self, source: str, neighbour: str, device: str) -> None:
@@ -103,7 +108,9 @@ class Firewall:
         if not servers:
             raise faults.NO_REAL_SERVER.at(self.place, target=packet.target)
         address, port = split_port(self.record.choose(servers))
-        balanced = replace(packet, destination=address, port=int(port), asked=packet.destination)
+        balanced = replace(
+            packet, destination=address, port=int(port), asked=packet.destination, asked_port=packet.port
+        )
         self.record.add("nat", self.place, f"IPVS {packet.target} → {balanced.target}", "rewrite")
         return balanced
 
@@ -167,7 +174,11 @@ class Firewall:
         before = way.translation.packet
         after = way.packet
         self.translations.append(rule)
-        is_usual = rule.chain.startswith(_USUAL_CHAINS) or rule.table.endswith(f" {KUBE_PROXY}")
+        is_usual = (
+            rule.chain.startswith(_USUAL_CHAINS)
+            or (not self.stack.netns and rule.table.endswith(f" {KUBE_OVN}"))
+            or rule.table.endswith(f" {KUBE_PROXY}")
+        )
         if not is_usual or after.target not in (before.target, *(self.record.expected or [after.target])):
             self.record.detour = tr(
                 "A rule in {place} translates it: {rule}", place=self.place, rule=rule.text

@@ -148,7 +148,12 @@ class Kernel:
             return replace(packet, is_raw=True, state="INVALID" if is_stray else "NEW")
         request = connection.translated
         packet = replace(
-            packet, is_raw=True, state="ESTABLISHED", asked=request.asked, has_snat=request.has_snat
+            packet,
+            is_raw=True,
+            state="ESTABLISHED",
+            asked=request.asked,
+            asked_port=request.asked_port,
+            has_snat=request.has_snat,
         )
         return packet.with_marks(marks.of_connection for marks in request.marks)
 
@@ -194,7 +199,7 @@ class Kernel:
             if route.device == device and " proto kernel " in route.text and in_networks(peer, route.network)
         )
         ranked = (
-            ((link.name != device, not in_networks(address, networks)), address)
+            ((address in link.deprecated, link.name != device, not in_networks(address, networks)), address)
             for link in self.stack.links()
             for address in link.addresses
             if _can_send_from(address, self.stack.family)

@@ -11,6 +11,7 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.names.lookup import find_source
+from ko_tui.backend.paths.trace.external_arp import with_external_arp
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, plan_between
@@ -40,7 +41,7 @@ def complete_connection(
         recording = recorded_connection(cluster, trace.plan)
         trace = with_whole_connection(cluster, trace)
         trace = checked_replay(trace, recording) if recording else trace
-    return trace if trace.flows.steps else with_address_resolution(cluster, trace)
+    return with_external_arp(cluster, trace if trace.flows.steps else with_address_resolution(cluster, trace))
 
 
 def follow_connections(

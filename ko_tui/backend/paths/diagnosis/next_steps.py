@@ -88,6 +88,7 @@ def _at_node(trace: TracedPacket, node: str, model: Model) -> NextStep:
         source=packet.ip_src,
         target=packet.ip_dst,
         iptables="iptables" if packet.family == 4 else "ip6tables",
+        family="ip" if packet.family == 4 else "ip6",
     )
 
 

@@ -63,6 +63,9 @@ class Entrance(Struct, frozen=True):
     mac: str = ""
     port: int = 0
     dialled: str = ""  # ADDRESS:PORT before a node or an lb-svc pod translates it
+    gateway_addresses: tuple[
+        tuple[str, str], ...
+    ] = ()  # each port of the NAT gateway that it enters by, with the EIP
 
 
 def find_entrance(
@@ -291,6 +294,7 @@ class _EntranceSearch:
             internal,
             why,
             port=int(port or 0),
+            gateway_addresses=tuple((nic.lsp, address) for nic in pod_endpoints(pod)),
         )
 
     def _by_nodes(self) -> Iterator[Entrance]:

@@ -87,6 +87,9 @@ class TracePlan(Struct, frozen=True):
     sender: Endpoint | None = None  # the client, if the plan starts elsewhere
     dialled: str = ""  # ADDRESS[:PORT] that the client connects to
     receiver: str = ""  # the pod that was named, if that address may lead to another
+    gateway_addresses: tuple[
+        tuple[str, str], ...
+    ] = ()  # each port of the NAT gateway that it enters by, with the EIP
 
     @property
     def client(self) -> Endpoint:

@@ -189,6 +189,7 @@ class _Planner:
         self.asked = request
         self.outside = source if source.kind == "address" else None
         self.dialled = ""
+        self.gateway_addresses: tuple[tuple[str, str], ...] = ()
         self.receiver = destination.key if _may_share_address(source, destination) else ""
 
     def plan(self) -> TracePlan:
@@ -222,6 +223,7 @@ class _Planner:
         entrance = find_entrance(self.cluster, request, self.source, self.destination)
         self.source = entrance.source
         self.dialled = entrance.dialled
+        self.gateway_addresses = entrance.gateway_addresses
         if not self._is_wrong_service_port(entrance.address):  # otherwise the rules for Services decide
             self.destination = find_endpoint(self.cluster, entrance.address, request.namespace)
         is_translated = request.backend in (entrance.address, f"{entrance.address}:{entrance.port}")
@@ -285,6 +287,7 @@ class _Planner:
             request=self.asked,
             sender=self.outside,
             dialled=self.dialled,
+            gateway_addresses=self.gateway_addresses,
             receiver=self.receiver,
             packet=replace(packet, eth_dst=next_hop.mac),
             source=source,

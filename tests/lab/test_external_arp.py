@@ -1,0 +1,43 @@
+"""A trace names the flow that keeps ARP from an external address exactly if a real request gets no reply.
+
+Only Kube-OVN's ovn-northd has that flow: select it with OVN_PREFIX. With another, every request is answered.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.paths.connection.round_trip import follow_connections
+from ko_tui.backend.paths.trace.request import parse_line
+from tests.support.lab.running import RunningLab
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+OPTIONS = ("bcast_arp_nd_req_flood", "bcast_arp_req_flood")
+CONNECTIONS = {
+    "203.0.113.1 203.0.113.10 icmp": "203.0.113.10",
+    "default/web-0 203.0.113.1 icmp": "203.0.113.10",
+    "10.17.0.5 203.0.113.1 icmp": "203.0.113.254",
+    "192.168.100.1 default/underlay icmp": "192.168.100.10",
+    "default/underlay 192.168.100.1 icmp": "192.168.100.10",
+}
+
+
+@pytest.mark.parametrize("floods", ["true", "false"])
+def test_real_requests(running_lab: RunningLab, floods: str) -> None:
+    lab = running_lab.cluster
+    lab.nbctl("--wait=hv", "set", "NB_Global", ".", *(f"options:{name}={floods}" for name in OPTIONS))
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+    try:
+        for line, address in CONNECTIONS.items():
+            lab.run_outside("ip", "neigh", "flush", "to", address)
+            lab.run_outside("ping", "-c1", "-W1", address, check=False)
+            is_resolved = "lladdr" in lab.run_outside("ip", "neigh", "show", address).stdout
+            with closing(open_session(options)) as session:
+                [result] = follow_connections(session, [parse_line(line)], None)
+            assert (result.diagnosis.deciding.key != "arp_not_flooded") == is_resolved, line
+    finally:
+        lab.nbctl("--wait=hv", "remove", "NB_Global", ".", "options", *OPTIONS)
