@@ -35,7 +35,8 @@ def test_real_requests(running_lab: RunningLab, floods: str) -> None:
         for line, address in CONNECTIONS.items():
             lab.run_outside("ip", "neigh", "flush", "to", address)
             lab.run_outside("ping", "-c1", "-W1", address, check=False)
-            is_resolved = "lladdr" in lab.run_outside("ip", "neigh", "show", address).stdout
+            # A gratuitous ARP makes an entry only STALE.
+            is_resolved = "REACHABLE" in lab.run_outside("ip", "neigh", "show", address).stdout
             with closing(open_session(options)) as session:
                 [result] = follow_connections(session, [parse_line(line)], None)
             assert (result.diagnosis.deciding.key != "arp_not_flooded") == is_resolved, line

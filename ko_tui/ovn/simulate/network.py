@@ -196,6 +196,11 @@ def entry_chassis(southbound: Southbound, datapath: Datapath, mac: int) -> int:
     return next(filter(None, map(southbound.chassis_of, chain(names, southbound.ports))), NO_NODE)
 
 
+def _is_flooded_lookup(state: State) -> bool:
+    """Return whether a packet is ARP or ND to a broadcast or multicast address."""
+    return bool(state["eth.dst"] >> 40 & 1 and (state["eth.type"] == Eth.ARP or state["nd_target"]))
+
+
 def _nat_target(action: ActionCall, key: ConnectionKey, is_snat: bool) -> ConnectionKey:
     """Return a packet's 5-tuple after ``ct_snat(ADDRESS)`` or ``ct_dnat(ADDRESS[, PORTS])``."""
     address = action.arguments["address"].value
@@ -305,6 +310,8 @@ class NetworkWalker(Walker):
         southbound = self.southbound
         if port and port.type != "remote" and (chassis := southbound.chassis_of(port.name)):
             return state | {"chassis": chassis}
+        if port and port.type == "localnet" and _is_flooded_lookup(state):
+            return state | {"chassis": NO_NODE}  # every node gets it, also the one that replies
         return state | {"chassis": entry_chassis(southbound, datapath, state["eth.dst"])}
 
     def flood_order(self, ports: Sequence[Port]) -> Sequence[Port]:
