@@ -26,7 +26,7 @@ CONNECTIONS = {
 }
 
 
-@pytest.mark.parametrize("floods", ["true", "false"])
+@pytest.mark.parametrize("floods", ["false", "true"])
 def test_real_requests(running_lab: RunningLab, floods: str) -> None:
     lab = running_lab.cluster
     lab.nbctl("--wait=hv", "set", "NB_Global", ".", *(f"options:{name}={floods}" for name in OPTIONS))
@@ -39,6 +39,6 @@ def test_real_requests(running_lab: RunningLab, floods: str) -> None:
             is_resolved = "REACHABLE" in lab.run_outside("ip", "neigh", "show", address).stdout
             with closing(open_session(options)) as session:
                 [result] = follow_connections(session, [parse_line(line)], None)
-            assert (result.diagnosis.deciding.key != "arp_not_flooded") == is_resolved, line
+            assert (result.diagnosis.find({"arp_not_flooded"}) is None) == is_resolved, line
     finally:
         lab.nbctl("--wait=hv", "remove", "NB_Global", ".", "options", *OPTIONS)

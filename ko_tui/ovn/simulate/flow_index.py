@@ -36,7 +36,7 @@ from ko_tui.ovn.simulate.matching import (
     compile_match,
     never,
 )
-from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
+from ko_tui.ovn.simulate.packet_state import NO_NODE, Eth, Proto, State
 from ko_tui.ovn.simulate.prerequisites import prerequisites
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
 from ko_tui.util.regex import regex
@@ -312,7 +312,7 @@ class FlowTable:
         flow.filled = filled
 
         def matches(state: State) -> bool:
-            variant = filled.get(state["chassis"])
+            variant = filled.get(max(state["chassis"], NO_NODE))
             return variant is not None and variant.matches(state)
 
         return matches

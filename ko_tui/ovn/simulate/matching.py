@@ -17,7 +17,7 @@ from msgspec import Struct
 from ko_tui.ovn.language import match, match_parser
 from ko_tui.ovn.language import symbols as symbol_tables
 from ko_tui.ovn.language.lexer import parse_number
-from ko_tui.ovn.simulate.packet_state import FieldLocation, State, locate_field
+from ko_tui.ovn.simulate.packet_state import EVERY_NODE, FieldLocation, State, locate_field
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.last_parsed import LastParsed
 
@@ -181,7 +181,14 @@ def _compile_term(scope: Scope, term: match.Term, negated: bool) -> Test:
         return _CONSTANT[scope.unknown]
     anywhere = scope.resident(term.port)
     chassis = scope.chassis(term.port)
-    return lambda state: (chassis == state["chassis"] if state["chassis"] > 0 else anywhere) is not negated
+
+    def is_resident(state: State) -> bool:
+        node = state["chassis"]
+        if node == EVERY_NODE:
+            return (chassis > 0) is not negated
+        return (chassis == node if node > 0 else anywhere) is not negated
+
+    return is_resident
 
 
 class _Pair(Struct, frozen=True):

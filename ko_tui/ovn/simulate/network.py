@@ -28,6 +28,7 @@ from ko_tui.ovn.simulate.options import Choices
 from ko_tui.ovn.simulate.output_tree import OutputNode
 from ko_tui.ovn.simulate.packet_format import ct_text
 from ko_tui.ovn.simulate.packet_state import (
+    EVERY_NODE,
     LATE_SOURCE,
     NO_NODE,
     Ct,
@@ -310,9 +311,9 @@ class NetworkWalker(Walker):
         southbound = self.southbound
         if port and port.type != "remote" and (chassis := southbound.chassis_of(port.name)):
             return state | {"chassis": chassis}
-        if port and port.type == "localnet" and _is_flooded_lookup(state):
-            return state | {"chassis": NO_NODE}  # every node gets it, also the one that replies
-        return state | {"chassis": entry_chassis(southbound, datapath, state["eth.dst"])}
+        chassis = entry_chassis(southbound, datapath, state["eth.dst"])
+        is_flooded = port is not None and port.type == "localnet" and _is_flooded_lookup(state)
+        return state | {"chassis": EVERY_NODE if is_flooded and chassis != NO_NODE else chassis}
 
     def flood_order(self, ports: Sequence[Port]) -> Sequence[Port]:
         """Return the ports in OVN's order: routers first (controller/physical.c)."""

@@ -60,6 +60,7 @@ xxreg0 xxreg1 xreg4 flags reg11 reg12 reg13 inport outport remote_outport chassi
 """
 # ``chassis``: the number of the node that has the packet (NO_NODE: unknown); 0 when simulating ovn-trace.
 NO_NODE = -1
+EVERY_NODE = -2  # a broadcast from a physical network: each port that has a node is resident
 EMPTY: State = dict.fromkeys(_KEYS.split(), 0)
 
 

@@ -30,7 +30,7 @@ from ko_tui.ovn.simulate.nested_packets import nested_packet
 from ko_tui.ovn.simulate.options import Choices
 from ko_tui.ovn.simulate.output_tree import DROP, OutputNode
 from ko_tui.ovn.simulate.packet_format import ct_text
-from ko_tui.ovn.simulate.packet_state import LOOPBACK, Ct, Eth, State
+from ko_tui.ovn.simulate.packet_state import LOOPBACK, NO_NODE, Ct, Eth, State
 from ko_tui.ovn.simulate.southbound import Datapath, MulticastGroup, Port
 
 MAX_DEPTH = 9000
@@ -168,7 +168,7 @@ class Walker:
         if flow is None:
             visited = Visited(table, stage.name or "", no_match=True)
         else:
-            flow = flow.filled.get(state["chassis"], flow) if flow.filled else flow
+            flow = flow.filled.get(max(state["chassis"], NO_NODE), flow) if flow.filled else flow
             visited = replace(self.printer.stage(flow), lines=[])
         return Step(datapath, pipeline, table, dict(state), flow, visited)
 

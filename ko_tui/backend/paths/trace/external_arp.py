@@ -15,14 +15,14 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.backend.paths.diagnosis.model import NextStep
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
 from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_family, in_networks, split_addresses
 from ko_tui.ovn.packet import IP_PROTOCOLS, split_port
 from ko_tui.ovn.verdict import Verdict
@@ -34,7 +34,7 @@ _ROUTER_ADDRESSES = {4: "169.254.0.1", 6: "fe80::1"}  # likewise
 @trace_check
 def with_external_arp(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return a working trace as unknown if it depends on the ARP cache of a physical router."""
-    if not result.works or result.connections is None or result.plan.packet.protocol not in IP_PROTOCOLS:
+    if result.works is False or result.connections is None or result.plan.packet.protocol not in IP_PROTOCOLS:
         return result
     for port, address in _external_addresses(result):
         resolution = _request_from_outside(cluster, result, port, address)
@@ -43,17 +43,25 @@ def with_external_arp(cluster: Cluster, result: TraceResult) -> TraceResult:
             and (option := _option_to_flood(resolution))
             and not _is_answered(resolution, (port, result.plan.packet.inport, *result.traced.outputs))
         ):
-            finding = _finding(cluster, address, option)
-            steps = (NextStep(finding.key, finding.next_step),)
-            diagnosis = replace(result.packet_diagnosis.preceded_by(finding), next_steps=steps)
-            return replace(result, packet_diagnosis=diagnosis, return_path=None, is_end_to_end=False)
+            return _with_finding(result, _finding(cluster, address, option))
     return result
+
+
+def _with_finding(result: TraceResult, finding: Finding) -> TraceResult:
+    """Return a trace with a finding as its verdict, or as a note if the verdict is unknown for another reason."""
+    if not result.works:
+        return result.with_later_notes(
+            warning_note(finding.key, join(" ", (finding.title, finding.next_step)))
+        )
+    steps = (NextStep(finding.key, finding.next_step),)
+    diagnosis = replace(result.packet_diagnosis.preceded_by(finding), next_steps=steps)
+    return replace(result, packet_diagnosis=diagnosis, return_path=None, is_end_to_end=False)
 
 
 def _external_addresses(result: TraceResult) -> Iterator[tuple[str, str]]:
     """Yield each address that the cluster may have on a physical network, after a port of that switch."""
     plan = result.plan
-    trace = result.traced
+    trace = plan.traced(result.flows.resumed or result.flows)
     if plan.source.kind == "address":
         yield plan.packet.inport, plan.packet.ip_dst
     if trace.goes_to_physical_network:
