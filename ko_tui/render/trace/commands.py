@@ -48,4 +48,7 @@ def shell_commands(result: TraceResult) -> list[str]:
 
 def trace_command(plan: TracePlan) -> str:
     """Return ``ko-tui trace ...`` for a packet."""
-    return shlex.join(["ko-tui", "trace", *(arg for arg in shlex.split(plan.request.line()) if arg != "->")])
+    request = plan.request
+    needs_namespace = request.namespace not in ("", "default")
+    words = (word for word in shlex.split(request.line()) if word != "->")
+    return shlex.join(["ko-tui", "trace", *words, *(("-n", request.namespace) if needs_namespace else ())])
