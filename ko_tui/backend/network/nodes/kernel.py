@@ -50,7 +50,7 @@ class NodeKernel(Subject, frozen=True):
 
         if not self.is_read(model):
             return ()
-        reads: list[Callable[[], object]] = [stack.routes, partial(_nft_table, stack)]
+        reads: list[Callable[[], object]] = [stack.routes, stack.kube_ovn_table]
         for family in {4, *read_or((), _families, model)}:
             of_family = Stack(model, self.node, "", family)
             reads += (partial(of_family.tables, "nat"), of_family.device_settings)
@@ -207,7 +207,7 @@ def _has_own_chains(stack: Stack) -> bool:
 
 
 def _nft_table(stack: Stack) -> NftTable | None:
-    """Return Kube-OVN's table of nftables. It is not looked for while its rules of iptables are in use."""
+    """Return Kube-OVN's table of nftables. It does not count while its rules of iptables are in use."""
     if any(_MASQUERADE_CHAIN not in _broken_chains(table) for table in _own_tables(stack.tables("nat"))):
         return None
     return read_if_available(None, stack.kube_ovn_table)
