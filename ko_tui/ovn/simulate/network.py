@@ -28,6 +28,7 @@ from ko_tui.ovn.simulate.options import Choices
 from ko_tui.ovn.simulate.output_tree import OutputNode
 from ko_tui.ovn.simulate.packet_format import ct_text
 from ko_tui.ovn.simulate.packet_state import (
+    EVERY_NODE,
     LATE_SOURCE,
     NO_NODE,
     Ct,
@@ -196,6 +197,11 @@ def entry_chassis(southbound: Southbound, datapath: Datapath, mac: int) -> int:
     return next(filter(None, map(southbound.chassis_of, chain(names, southbound.ports))), NO_NODE)
 
 
+def _is_flooded_lookup(state: State) -> bool:
+    """Return whether a packet is ARP or ND to a broadcast or multicast address."""
+    return bool(state["eth.dst"] >> 40 & 1 and (state["eth.type"] == Eth.ARP or state["nd_target"]))
+
+
 def _nat_target(action: ActionCall, key: ConnectionKey, is_snat: bool) -> ConnectionKey:
     """Return a packet's 5-tuple after ``ct_snat(ADDRESS)`` or ``ct_dnat(ADDRESS[, PORTS])``."""
     address = action.arguments["address"].value
@@ -305,7 +311,9 @@ class NetworkWalker(Walker):
         southbound = self.southbound
         if port and port.type != "remote" and (chassis := southbound.chassis_of(port.name)):
             return state | {"chassis": chassis}
-        return state | {"chassis": entry_chassis(southbound, datapath, state["eth.dst"])}
+        chassis = entry_chassis(southbound, datapath, state["eth.dst"])
+        is_flooded = port is not None and port.type == "localnet" and _is_flooded_lookup(state)
+        return state | {"chassis": EVERY_NODE if is_flooded and chassis != NO_NODE else chassis}
 
     def flood_order(self, ports: Sequence[Port]) -> Sequence[Port]:
         """Return the ports in OVN's order: routers first (controller/physical.c)."""
