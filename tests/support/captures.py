@@ -12,6 +12,8 @@ from tests.support.lab.topology import NODES
 
 CLIENT, SERVER, WEB0 = "10.16.0.10", "10.16.0.11", "10.16.0.12"
 
+CAPTURE_COMMAND = r"\b(tcpdump|libpcap)\b"
+
 
 def remote(lab: RunningLab) -> list[int]:
     """Every capture, and every timeout(1) over one, that runs in the lab's pods."""

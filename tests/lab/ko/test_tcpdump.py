@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.lab.command_line import CommandLine, Process
-from tests.support.captures import CLIENT, SERVER, WEB0, remote
+from tests.support.captures import CAPTURE_COMMAND, CLIENT, SERVER, WEB0, remote
 from tests.support.lab.places import run, until
 from tests.support.lab.running import RunningLab
 
@@ -146,7 +146,7 @@ def test_nothing_goes_on_in_the_cluster(
 
 def test_a_pod_that_keeps_what_was_run(running_lab: RunningLab, line: CommandLine) -> None:
     """Closing the stream does not end the program in every cluster: it is ended by its name then."""
-    with running_lab.faults.active("keep_process", command=r"\btcpdump\b") as fault:
+    with running_lab.faults.active("keep_process", command=CAPTURE_COMMAND) as fault:
         with capture(running_lab, line, "default/client", "icmp") as process:
             process.send_signal(signal.SIGINT)
             assert process.communicate() and process.returncode == 0
@@ -159,7 +159,7 @@ def test_the_time_is_up_in_the_cluster_too(running_lab: RunningLab, line: Comman
     """Killed for good, where programs outlive their streams: the command's own limit ends it."""
     words = ("default/client", "icmp", "--seconds", "3")
     with (
-        running_lab.faults.active("keep_process", command=r"\btcpdump\b"),
+        running_lab.faults.active("keep_process", command=CAPTURE_COMMAND),
         capture(running_lab, line, *words) as process,
     ):
         process.kill()
@@ -170,7 +170,7 @@ def test_the_time_is_up_in_the_cluster_too(running_lab: RunningLab, line: Comman
 
 def test_a_connection_that_is_cut(running_lab: RunningLab, line: CommandLine) -> None:
     with (
-        running_lab.faults.active("cut_stream", command=r"\btcpdump\b", after=60),
+        running_lab.faults.active("cut_stream", command=CAPTURE_COMMAND, after=60),
         capture(running_lab, line, "default/client", "icmp", "-c", "4") as process,
     ):
         assert running_lab.cluster.ping("default/client", WEB0, 2)
@@ -186,8 +186,8 @@ def test_the_api_goes_away(running_lab: RunningLab, line: CommandLine, tmp_path:
     words = ("default/client", "icmp", "-w", str(file), "--seconds", "4")
     faults = running_lab.faults
     with (
-        faults.active("keep_process", command=r"\btcpdump\b"),
-        faults.active("cut_stream", command=r"\btcpdump\b", after=300),
+        faults.active("keep_process", command=CAPTURE_COMMAND),
+        faults.active("cut_stream", command=CAPTURE_COMMAND, after=300),
         capture(running_lab, line, *words) as process,
     ):
         with faults.active("http_status", code=503):

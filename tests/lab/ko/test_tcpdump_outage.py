@@ -16,7 +16,7 @@ import yaml
 
 from tests.integration.source_lab import changed_config
 from tests.lab.command_line import Process
-from tests.support.captures import WEB0, remote
+from tests.support.captures import CAPTURE_COMMAND, WEB0, remote
 from tests.support.folders import ROOT
 from tests.support.lab.outage import Relay
 from tests.support.lab.places import run, until
@@ -81,7 +81,7 @@ def relay(running_lab: RunningLab) -> Iterator[Relay]:
 def test_it_comes_back(running_lab: RunningLab, relay: Relay, tmp_path: Path) -> None:
     file = tmp_path / "pings.pcap"
     # The pod keeps what was run, as the kubelet may when its stream has gone (kubernetes/kubernetes#89031).
-    running_lab.faults.add("keep_process", command=r"\btcpdump\b")
+    running_lab.faults.add("keep_process", command=CAPTURE_COMMAND)
     with capturing(running_lab, relay, tmp_path, file) as process:
         relay.cut()
         said = reads(process, "connection lost")

@@ -63,9 +63,7 @@ class Entrance(Struct, frozen=True):
     mac: str = ""
     port: int = 0
     dialled: str = ""  # ADDRESS:PORT before a node or an lb-svc pod translates it
-    gateway_addresses: tuple[
-        tuple[str, str], ...
-    ] = ()  # each port of the NAT gateway that it enters by, with the EIP
+    gateway_addresses: tuple[tuple[str, str], ...] = ()  # each port of its NAT gateway, with the EIP
 
 
 def find_entrance(

@@ -87,9 +87,7 @@ class TracePlan(Struct, frozen=True):
     sender: Endpoint | None = None  # the client, if the plan starts elsewhere
     dialled: str = ""  # ADDRESS[:PORT] that the client connects to
     receiver: str = ""  # the pod that was named, if that address may lead to another
-    gateway_addresses: tuple[
-        tuple[str, str], ...
-    ] = ()  # each port of the NAT gateway that it enters by, with the EIP
+    gateway_addresses: tuple[tuple[str, str], ...] = ()  # each port of its NAT gateway, with the EIP
 
     @property
     def client(self) -> Endpoint:
