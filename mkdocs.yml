@@ -21,6 +21,7 @@ nav:
   - Tutorial: tutorial.md
   - Guides:
       - Install: install.md
+      - Upgrade: upgrade.md
       - Status: status.md
       - Pods: pods.md
       - Trace: trace.md
