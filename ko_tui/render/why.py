@@ -9,11 +9,14 @@ from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
+from ko_tui.backend.commands.why.doubts import is_only_allowed
 from ko_tui.backend.commands.why.query import Why, WhyResult
-from ko_tui.backend.model.finding import RANK, Severity
+from ko_tui.backend.model.finding import PASSED, RANK, Severity
 from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, spaced, text_lines
+from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Block, Page
 from ko_tui.render.reach.grid import render_reach
 from ko_tui.render.report import render_report, report_lines, step_lines
@@ -57,6 +60,8 @@ def _steps(result: ReportResult, page: Page) -> list[Line]:
 
 def _verdict(result: ReportResult) -> Line:
     glyph, tone = sign("info" if result.worst == "skipped" else result.worst)
+    if result.worst in PASSED and is_only_allowed(result.checks):
+        glyph, tone = outcome_sign(Outcome.ALLOWED)
     return [(f"{glyph} ", tone), (result.title, "strong")]
 
 

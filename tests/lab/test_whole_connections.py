@@ -15,12 +15,12 @@ from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status import node_connections
 from ko_tui.backend.commands.status.query import Status
-from ko_tui.backend.paths.trace import ofproto
+from ko_tui.backend.paths.trace import ofproto, outdated
 from ko_tui.errors import ClusterError
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.pingers import Pingers
-from tests.support.lab.places import until
+from tests.support.lab.places import at, until
 from tests.support.lab.running import RunningLab
 from tests.support.lab_connections import CLIENT, DNS, NODE, changed, connects
 
@@ -147,6 +147,26 @@ def test_a_change_during_the_trace_is_no_fault_of_a_node(lab: RunningLab, line: 
     assert "node_differs" not in str(answer.document)
     if line != "status":
         assert answer.status == 3 and "changed in the SB database" in str(answer.document)
+
+
+@pytest.mark.parametrize("line", [f"trace {CLIENT} {DNS}", f"follow {CLIENT} default/server udp 53 --probe"])
+@pytest.mark.parametrize("catches_up", [False, True])
+def test_a_node_that_catches_up_is_not_blamed(lab: RunningLab, line: str, catches_up: bool) -> None:
+    repeat = outdated._why_not_repeated
+
+    def catch_up_and_repeat(*arguments: Any) -> str:
+        if catches_up:
+            at(lab, REDIRECT)
+        return repeat(*arguments)
+
+    old_flow = MISDIRECT.replace("table=0", "cookie=0x1234,table=0")
+    with (
+        changed(lab, old_flow, REDIRECT),
+        mock.patch.object(outdated, "_why_not_repeated", catch_up_and_repeat),
+    ):
+        answer = run_json(lab, *line.split())
+    assert ("a node changed the OpenFlow" in str(answer.document)) is catches_up
+    assert ("node_differs" in str(answer.document)) is not catches_up
 
 
 def test_an_unrelated_change_hides_no_difference(lab: RunningLab) -> None:

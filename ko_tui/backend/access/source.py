@@ -354,6 +354,9 @@ class ExecOptions(TypedDict, total=False):
     max_output: int
 
 
+ALTERED_MATCH = "file.altered_match"
+
+
 class FileWarning(Struct, frozen=True):
     """Why a database file may differ from what its cluster had. ``label`` is the short form, for the title line."""
 

@@ -10,6 +10,7 @@ from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
+from ko_tui.backend.access.source import ALTERED_MATCH
 from ko_tui.backend.model.crashes import CRASHED
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.finding import Finding, Severity
@@ -28,7 +29,12 @@ def doubts(cluster: Cluster) -> list[Finding]:
     reasons = [*_stale_reasons(cluster, "nb"), *_stale_reasons(cluster, "sb")]
     reasons += getattr(cluster.source, "saved_doubts", ())
     advice = tr("Check ovn-central: ko-tui status")
-    return [
+    altered = [
+        Finding(Severity.UNKNOWN, STALE, warning.text, next_step=tr("Use the snapshot that is not redacted."))
+        for warning in cluster.source.info.warnings
+        if warning.key == ALTERED_MATCH
+    ]
+    return altered + [
         Finding(Severity.UNKNOWN, STALE, reason, next_step=advice)
         for reason in dict.fromkeys(reasons)
         if reason

@@ -10,14 +10,14 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.gateways.routes import NatWithoutGateway
-from ko_tui.backend.network.nodes.devices import NoBridgeMapping
+from ko_tui.backend.network.nodes.devices import NicDown, NoBridgeMapping
 from ko_tui.backend.network.ports.binding import GatewayUnbound
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.subnets.rows.differences import NatRows
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 
-_BrokenExit = GatewayUnbound | NatRows | NatWithoutGateway | NoBridgeMapping
+_BrokenExit = GatewayUnbound | NatRows | NatWithoutGateway | NicDown | NoBridgeMapping
 """The problems whose NAT ``rules`` do not work. The pods of those rules show them."""
 
 
@@ -80,7 +80,7 @@ class EndpointProblems:
         problems: list[Problem] = [
             problem
             for problem in self._external
-            if (isinstance(problem, NoBridgeMapping) and endpoint.lsp in problem.ports)
+            if (isinstance(problem, NicDown | NoBridgeMapping) and endpoint.lsp in problem.ports)
             or any(rule.covers(endpoint) for rule in problem.rules)
         ]
         if endpoint.kind in ("pod", "vm") and not endpoint.vlan:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.base import TypedObject
@@ -10,7 +10,7 @@ from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS, KUBE_OVN_KINDS, OVN_NAT_KINDS
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import NORTHBOUND, Model
-from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import ObjectRows, RowBatch, TableRow, row_subject
 from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.network.gateways import rows as gateway_rows
@@ -48,16 +48,18 @@ _SELECTING_KINDS = ("NetworkPolicy", "SecurityGroup")
 _KINDS_FOR_ANY_POD = ("Vpc", "VpcEgressGateway", *OVN_NAT_KINDS, *CLUSTER_POLICY_KINDS, "ACL")
 
 
-def check_rows_of(model: Model, objects: Iterable[ObjectRef]) -> CheckResult:
+def check_rows_of(
+    model: Model, objects: Iterable[ObjectRef], is_cause: Callable[[Problem], bool]
+) -> CheckResult:
     """Check the rows of some objects, and rows with a UUID, without waiting.
 
-    Raises UnreadError if the database cannot be read, or if there is no problem but a read has failed.
+    Raises UnreadError if the database cannot be read, or if a read has failed and no problem ``is_cause``.
     """
     result = check_subjects(model, map(subject_of, objects), waits=False)
     for error in result.errors:
         if error.source == NORTHBOUND and not error.is_not_saved:
             raise error
-        if error.is_error and not result.problems:
+        if error.is_error and not any(map(is_cause, result.problems)):
             raise error
     return result
 

@@ -74,6 +74,10 @@ class NbRows:
         """Return the OvnFip or OvnSnatRule with the addresses of a NAT row. Without those objects, it is None."""
         return None
 
+    def is_of_vip(self, port: NbRow) -> bool:
+        """Return whether a switch port that is named like that of a pod belongs to a Vip."""
+        return port.mapping("options").get("arp_proxy") == "true"  # the type switch_lb_vip
+
     def vip_owner(self, vip: str, balancer_owner: ObjectRef | None) -> ObjectRef | None:
         """Return the Service or rule with ``ADDRESS:PORT``; without those objects, the owner of its load balancer."""
         return balancer_owner

@@ -139,7 +139,8 @@ def _switch_port_owner(port: NbRow, rows: NbRows) -> ObjectRef | None:
         return _subnet(switch) if name.startswith(f"{switch}-vip-") else ObjectRef("Vip", name)
     if peer := port.mapping("options").get("router-port"):
         return _first_owner(rows.by_text("Logical_Router_Port", "name", peer), rows)
-    return external_id_object(external_ids, "pod") or port_object(name)
+    owner = external_id_object(external_ids, "pod") or port_object(name)
+    return ObjectRef("Vip", owner.name) if owner and owner.kind == "Pod" and rows.is_of_vip(port) else owner
 
 
 def _router_port_owner(port: NbRow, rows: NbRows) -> ObjectRef | None:

@@ -16,6 +16,7 @@ _MAX_NAME_BYTES = 255
 _NEW_TABLE = 0x0A00
 _ERROR = 2
 _HEADER = struct.Struct("<IH10xB3x")  # nlmsghdr (length, type) and nfgenmsg (family)
+_DORMANT = struct.pack("<HH", 8, 2) + (1).to_bytes(4)  # NFTA_TABLE_FLAGS
 _META_KEYS = {3, 6, 7, 16, 19}  # mark, iifname, oifname, l4proto, pkttype
 _NETWORK_OFFSETS = {"ip": {6, 8, 9, 12, 16}, "ip6": {6, 7, 8, 24}}  # fragment, TTL, protocol, addresses
 _TRANSPORT_FIELDS = {(0, 2), (0, 4), (2, 2), (13, 1)}  # the offset and length of ports and TCP flags
@@ -48,8 +49,11 @@ def parse_dormant_tables(text: str) -> list[tuple[str, str]]:
 def with_only_names(line: str, rename: Callable[[str], str]) -> str:
     """Return a line of that output with its tables renamed, and without any other data. Raises ValueError."""
     if " " not in line:
-        tables = _tables(bytes.fromhex(line))
-        return b"".join(_table_message(family, rename(name)) for family, name in tables).hex()
+        return b"".join(
+            _table_message(family, rename(name), is_dormant=is_dormant)
+            for is_dormant in (False, True)
+            for family, name in _tables(bytes.fromhex(line), is_dormant=is_dormant)
+        ).hex()
     number, name, *loads = line.split()
     family = _FAMILIES.get(int(number), "ip")
     return f"{_FAMILY_NUMBERS[family]} {rename(name)}" + ("" if are_of_iptables(family, loads) else " 00")
@@ -60,9 +64,9 @@ def are_of_iptables(family: str, loads: Iterable[str]) -> bool:
     return all(_is_of_iptables(family, bytes.fromhex(load)) for load in loads)
 
 
-def _table_message(family: str, name: str) -> bytes:
+def _table_message(family: str, name: str, *, is_dormant: bool) -> bytes:
     value = name.encode()[:_MAX_NAME_BYTES]
-    attribute = struct.pack("<HH", 4 + len(value), 1) + value
+    attribute = (_DORMANT if is_dormant else b"") + struct.pack("<HH", 4 + len(value), 1) + value
     number = _FAMILY_NUMBERS.get(family) or int(family)
     return _HEADER.pack(_HEADER.size + len(attribute), _NEW_TABLE, number) + attribute
 

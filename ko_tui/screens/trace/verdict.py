@@ -15,7 +15,7 @@ from ko_tui.backend.commands.trace.command import with_openflow, with_round_trip
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.simulator import southbound_is_cached
-from ko_tui.backend.paths.trace.ofproto import trace_requested_datapath
+from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.backend.paths.trace.recorded import time_text
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.i18n import for_shell, tr

@@ -227,7 +227,7 @@ EXAMPLES = [
         f"default/server node//{NODE} tcp 22",
     ),
     Example(devices.NoBridgeMapping, NODE, _remove_mappings, _OUTSIDE, "default/dhcp-pod"),
-    Example(devices.NicDown, NODE, _set_nic_down, _OUTSIDE),
+    Example(devices.NicDown, NODE, _set_nic_down, _OUTSIDE, "default/dhcp-pod"),
     Example(tunnels.WrongTunnelAddress, NODE, _edit_links("172.18.0.4", "172.18.0.99"), *_TO_POD),
     Example(tunnels.DeviceDown, NODE, partial(_use_kernel, flags="BROADCAST"), *_TO_POD),
     Example(tunnels.OtherTunnelType, NODE, _use_vxlan, *_TO_POD),

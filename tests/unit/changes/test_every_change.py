@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.ovn.explain.changes.history_rows import HistoryRows, no_rules
 from ko_tui.ovn.explain.changes.northbound import find_changes
 from ko_tui.ovn.explain.changes.row_facts import STATUS_COLUMNS
 from ko_tui.ovn.explain.changes.southbound import (
@@ -20,12 +21,17 @@ from ko_tui.ovn.explain.changes.southbound import (
     find_chassis_changes,
     find_released_ports,
 )
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.schema import ColumnType
 from tests.support.recordings import FOLDER
 
 NONE: list[Any] = ["set", []]
+NEW = "11111111-1111-4111-8111-111111111111"
+NEW_PORT = {
+    "Logical_Switch_Port": {NEW: {"name": "new.default", "external_ids": ["map", [["pod", "default/new"]]]}}
+}
 
 
 @pytest.fixture(scope="module")
@@ -196,3 +202,33 @@ def test_a_port_deleted_by_hand_is_not_a_deleted_pod(
     assert [(change.object.path, change.existence) for change in changes.listed] == [
         ("shop/web-1", 0)
     ] * edits
+
+
+def test_the_port_of_a_deleted_vip_is_no_pod(databases: tuple[Database, Database]) -> None:
+    proxy = {"Logical_Switch_Port": {NEW: {"options": ["map", [["arp_proxy", "true"]]]}}}
+    changes = find_changes(history(databases[0], (1.0, NEW_PORT), (1.1, proxy)), {}).listed
+    assert {(change.object.kind, change.object.path) for change in changes} == {("Vip", "new")}
+
+
+@pytest.mark.parametrize(("comment", "count"), [("", 1), ("ovn-nbctl: pg-set-ports", 2)])
+def test_a_manual_edit_of_a_new_port_is_listed(
+    databases: tuple[Database, Database], comment: str, count: int
+) -> None:
+    group = next(row for row in databases[0].table("Port_Group").rows() if "np" in row["external_ids"])
+    ports = ["set", [["uuid", uuid] for uuid in (*group["ports"], NEW)]]
+    edit = {"Port_Group": {group["_uuid"]: {"ports": ports}}}
+    assert (
+        len(find_changes(history(databases[0], (1.0, NEW_PORT), (6.0, edit), comment=comment), {}).listed)
+        == count
+    )
+
+
+@pytest.mark.parametrize(("on_router", "kind"), [((), "SwitchLBRule"), ((NEW,), "Service")])
+def test_a_deleted_rule_may_be_a_router_lb_rule(on_router: tuple[str, ...], kind: str) -> None:
+    tables: dict[str, Any] = {
+        "Load_Balancer": [{"_uuid": NEW, "name": "vpc-a-tcp-load"}],
+        "Load_Balancer_Health_Check": [{"vip": "192.0.2.1:80"}],
+        "Logical_Router": [{"name": "a", "load_balancer": on_router}],
+    }
+    rows = HistoryRows(tables.__getitem__, {"10.96.0.1": ObjectRef("Service", "kubernetes")}, no_rules)
+    assert rows.vip_owner("192.0.2.1:80", ObjectRef("Vpc", "a")) == ObjectRef(kind, "192.0.2.1")

@@ -29,14 +29,17 @@ from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.commands.snapshot.save import SAVED_KINDS
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.cli.entry import main
+from ko_tui.ovn.linux.netlink import parse_dormant_tables, parse_nft_tables, with_only_names
 from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.ovn.ovsdb.writer import file_record, standalone_file
 from ko_tui.util.files import state_path
+from tests.support.changed_model import changed_model
 from tests.support.recordings import FOLDER, RELEASES, load_recordings
 from tests.support.redaction import PLANTED, all_text, leaks, redact, translated, verdicts
 from tests.support.replay.replay import Step
 from tests.support.replay.steps import settled_states
+from tests.support.saved import uncached
 from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON
 from tests.unit.outputs.recording import INPUTS
 
@@ -289,3 +292,13 @@ def test_a_snapshot_with_an_altered_match_has_a_warning(tmp_path: Path) -> None:
     redact(tmp_path / "plain", tmp_path / "redacted")
     with closing(open_snapshot(tmp_path / "redacted")) as source:
         assert [warning.key for warning in source.info.warnings] == ["file.altered_match"]
+        session = changed_model()
+        uncached(session).info = source.info
+    assert TraceQuery(("default/client", "default/server", "icmp")).run(session).ok is None
+
+
+def test_a_dormant_table_stays_dormant() -> None:
+    header = "24000000 000a 0200 00000000 00000000 02000000"
+    line = bytes.fromhex(f"{header} 08000100 72617700 08000200 00000001").hex()
+    redacted = with_only_names(line, str.upper)
+    assert (parse_dormant_tables(redacted), parse_nft_tables(redacted)) == ([("ip", "RAW")], [])

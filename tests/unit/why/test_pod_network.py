@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
-from ko_tui.backend.commands.why.query import explain_network
+from ko_tui.backend.commands.why.query import Why, explain_network
 from ko_tui.backend.model.finding import PASSED
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
@@ -17,7 +17,8 @@ from ko_tui.backend.network.subnets.refusals.subject import subnet_names
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.outputs.explain import explain_state
 from tests.support.changed_model import NO_NODE, Change, changed_model
-from tests.support.saved import ON_MODEL
+from tests.support.changed_rows import ChangedCluster
+from tests.support.saved import MODEL_FILE, ON_MODEL
 
 SANDBOX = (
     "Failed to create pod sandbox: rpc error: code = Unknown desc = failed to setup network for sandbox "
@@ -131,3 +132,53 @@ def test_a_node_that_does_not_exist_is_the_cause() -> None:
         "critical",
         "Node gone does not exist",
     )
+
+
+def test_an_assumed_path_is_only_allowed(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", "why", "default/client"]) == 0
+    lines = capsys.readouterr().out.splitlines()
+    assert lines[0].startswith("▷ Allowed: ")
+    assert max(map(len, lines)) < 78
+
+
+@pytest.mark.parametrize(("nat_outgoing", "key"), [(True, "pod.traced"), (False, "pod.unverified")])
+def test_the_way_out_is_not_checked_without_nat(nat_outgoing: bool, key: str) -> None:
+    cluster = ChangedCluster()
+    cluster.patch_object("Subnet", "ovn-default", spec={"natOutgoing": nat_outgoing})
+    checks = Why("default/client").run(cluster.session).checks
+    assert {check.key for check in checks if check.facts.get("target") == "outside"} == {key}
+
+
+def test_a_crashing_controller_is_named_beside_another_cause() -> None:
+    cluster = ChangedCluster(MODEL_FILE)
+    crashing = {
+        "name": "kube-ovn-controller",
+        "restartCount": 5,
+        "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+    }
+    for pod in Model(cluster.session).objects(Pod, "kube-system"):
+        if pod.labels.get("app") == "kube-ovn-controller":
+            cluster.patch_object("Pod", pod.key, status={"containerStatuses": [crashing], "conditions": []})
+    cluster.patch_object(
+        "Deployment", "kube-system/kube-ovn-controller", status={"availableReplicas": 0, "readyReplicas": 0}
+    )
+    cluster.patch_object("Pod", "default/pending", spec={"nodeName": "kube-ovn-worker"})
+    cluster.patch_object(
+        "Node", "kube-ovn-worker", status={"conditions": [{"type": "Ready", "status": "False"}]}
+    )
+    for name, severity in (("default/pending", "critical"), ("vpc2/tenant-b", "info")):
+        checks = Why(name).run(cluster.session).checks
+        assert [check.severity for check in checks if check.key == "component.failed"] == [severity]
+
+
+def test_a_drop_by_the_conntrack_state_at_a_router_port_is_not_checked() -> None:
+    """With these flows changed in the lab, real pings still reached the gateway."""
+    flows = changed_model().rows("sb", "Logical_Flow", ("_uuid", "external_ids", "priority")).value
+    commits = (
+        row for row in flows if row["external_ids"]["stage-name"] == "ls_out_stateful" and row["priority"]
+    )
+    session = changed_model(
+        *(("sb", "Logical_Flow", str(row["_uuid"]), {"actions": "drop;"}) for row in commits)
+    )
+    assert Why("default/client", ("10.16.0.1", "icmp")).run(session).ok is None
+    assert Why("default/client", ("default/server", "icmp")).run(session).ok is False

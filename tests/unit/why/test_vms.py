@@ -276,7 +276,7 @@ def test_row_shows_that_the_guest_is_not_read(cluster: ChangedCluster) -> None:
 def test_only_the_agent_confirms_an_offer(cluster: ChangedCluster, source: dict[str, Any]) -> None:
     make_vm(cluster, status=source | {"ipAddress": "10.16.0.13"})
     title = with_guest(cluster.session, nic_of(cluster).endpoint, Report("It is OK.", [])).title
-    assert title.endswith("is OK." if source else "The guest was not read.")
+    assert title.endswith("is set up for IPv4." if source else "The guest was not read.")
 
 
 def test_certain_loss_decides_the_headline(cluster: ChangedCluster) -> None:

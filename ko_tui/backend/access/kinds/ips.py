@@ -83,6 +83,11 @@ class Vip(AddressHolder, frozen=True):
     status: VipStatus = VipStatus()
 
     @property
+    def pod_id(self) -> str:
+        """The external ID ``pod`` of its switch port. Only a Vip with a type has such a port."""
+        return f"{self.spec.namespace}/{self.name}" if self.spec.type else ""
+
+    @property
     def addresses(self) -> list[str]:
         return merge_lists(self.status.v4_ip, self.status.v6_ip, self.spec.v4_ip, self.spec.v6_ip)
 

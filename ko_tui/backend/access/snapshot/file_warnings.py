@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ko_tui.backend.access.snapshot.archive import SnapshotManifest
-from ko_tui.backend.access.source import FileWarning
+from ko_tui.backend.access.source import ALTERED_MATCH, FileWarning
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.ovsdb.file import count_maybe_uncommitted
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, truncation_warning
@@ -35,4 +35,4 @@ def redaction_warnings(manifest: SnapshotManifest) -> Iterator[FileWarning]:
         text = tr(
             "Verdicts may be wrong: a match on some bits of an address is not recorded after redaction."
         )
-        yield FileWarning("file.altered_match", tr("match not recorded"), text)
+        yield FileWarning(ALTERED_MATCH, tr("match not recorded"), text)

@@ -146,7 +146,7 @@ def _route_order(route: Row) -> tuple[Any, ...]:
 def _format_routes(routes: Sequence[Row]) -> Iterator[str]:
     """Yield the routes by family and table, the longest prefix first. Those with an invalid prefix come before all."""
     invalid = [route for route in routes if not parse_network(route["ip_prefix"])]
-    yield from (f"invalid prefix: {route['ip_prefix']!r}" for route in invalid)
+    yield from (f"prefix not understood: {route['ip_prefix']!r}" for route in invalid)
     routes = [route for route in routes if route not in invalid]
     route_counts = Counter(map(_destination, routes))
     previous_family = None

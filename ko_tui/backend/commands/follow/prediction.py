@@ -15,7 +15,8 @@ from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, SERVICE_SUMMARY
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
-from ko_tui.backend.paths.trace.ofproto import trace_datapath
+from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
+from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.return_path import trace_return_path
 from ko_tui.backend.paths.trace.run import run_trace
@@ -107,8 +108,12 @@ def explain_unexpected_delivery(cluster: Cluster, path: PathCapture, cancel: Can
 
 def find_openflow_difference(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
     """Return the first difference between the nodes' OpenFlow and the logical trace. Raises ClusterError."""
-    findings = trace_datapath(cluster, path.result, cancel=cancel, seconds=_OFPROTO_SECONDS).findings
-    return replace(findings[0], title=findings[0].evidence, evidence="") if findings else None
+    trace = trace_datapath(cluster, path.result, cancel=cancel, seconds=_OFPROTO_SECONDS)
+    if not trace.findings:
+        return None
+    if why := why_outdated(path.result, trace):
+        raise NoDatapathTrace(why, "")
+    return replace(trace.findings[0], title=trace.findings[0].evidence, evidence="")
 
 
 def unresolved_next_hop(result: TraceResult) -> str:

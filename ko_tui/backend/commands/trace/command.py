@@ -170,7 +170,7 @@ def _with_options(
         for part in result.parts:
             _name_objects(cluster, part, cancel, frontend)
     if query.ovs:
-        from ko_tui.backend.paths.trace.ofproto import trace_requested_datapath  # loads many parsers
+        from ko_tui.backend.paths.trace.outdated import trace_requested_datapath  # loads many parsers
 
         result = with_openflow(result, trace_requested_datapath(cluster, result, cancel))
     return _probed(cluster, result, cancel, frontend) if query.probe else result

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
 
 from ko_tui.backend.commands.why.needs import NeededConnection
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.pinger import pings_pass_tunnel
 from ko_tui.backend.paths.trace.model import TraceResult
@@ -17,10 +19,18 @@ def why_unconfirmed(needed: NeededConnection, result: TraceResult) -> str:
     return ("" if result.is_end_to_end else _doubt_outside(needed, result)) or _doubt_between_nodes(result)
 
 
+def is_only_allowed(steps: Iterable[Finding]) -> bool:
+    """Return whether a connection to the gateway or to DNS passes, but was not read to its end."""
+    return any(
+        step.facts.get("target") in ("gateway", "dns") and step.facts.get("outcome") == Outcome.ALLOWED
+        for step in steps
+    )
+
+
 def coverage_notes(needed: NeededConnection, result: TraceResult, *, probe: bool) -> Iterator[str]:
     """Yield phrases on how far a connection was checked."""
     if needed.is_assumed:
-        yield tr("assumed to be its name server")
+        yield tr("assumed")
     elif needed.purpose == "dns" and not needed.nic.vm:
         yield tr("from its dnsPolicy")
     if needed.request.backend:
@@ -32,7 +42,7 @@ def coverage_notes(needed: NeededConnection, result: TraceResult, *, probe: bool
     elif result.model.cluster.live and not result.flows.steps:
         yield tr("only the logical flows were read")
     elif _doubt_between_nodes(result):
-        yield tr("not tested between the nodes")
+        yield tr("wire not tested")
     elif _has_untested_wire(result):
         yield tr("tunnels as of the pinger's last round")
 

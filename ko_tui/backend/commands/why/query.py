@@ -53,6 +53,7 @@ from ko_tui.backend.commands.why.connections import (
     as_consequence,
     connection_steps,
 )
+from ko_tui.backend.commands.why.doubts import is_only_allowed
 from ko_tui.backend.commands.why.needs import PodNeeds, given_name_servers
 from ko_tui.backend.commands.why.records import differing_records
 from ko_tui.backend.commands.why.vm import explain_stopped, with_guest
@@ -82,10 +83,11 @@ from ko_tui.backend.model.names.syntax import (
     kind_of,
     split_destination,
 )
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
-from ko_tui.backend.network.control_plane.startup import dns_failures
+from ko_tui.backend.network.control_plane.startup import dns_failures, setup_failures
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.objects.ignored import check_features
 from ko_tui.backend.network.objects.subject import Outlier
@@ -335,6 +337,7 @@ def explain_network(
         report = Report(_title(nic, later) or report.title, [*report.checks, *later])
     else:
         report.checks += findings_of(_other_problems, cluster, nic, report.checks, cancel)
+        report.checks += findings_of(_failed_components, current_model(cluster), nic, report)
         report.checks.sort(key=lambda check: check.key == "pod.log")
     report = with_guest(cluster, nic, report)
     return Report(report.title, [_with_cluster_flags(cluster, check) for check in report.checks])
@@ -365,6 +368,18 @@ def _other_problems(
         if item.severity is not Severity.INFO and item.key not in omitted
     )
     yield from cluster_findings(faults, checks.result.causes, checks.namespace)
+
+
+def _failed_components(model: Model, nic: Endpoint, report: Report) -> list[Finding]:
+    """Return the failing components that no step names. They are notes, unless the pod waits for its network."""
+    if not nic.node or model.cluster.is_past:
+        return []
+    named = {step.facts["name"] for step in report.checks if step.key == "pod.component"}
+    failures = (item for item in read_or((), setup_failures, model, nic.node) if item.name not in named)
+    findings = cluster_findings(failures, {}, model.namespace)
+    if nic.phase == "Pending" and report.worst is Severity.CRITICAL:
+        return findings
+    return [replace(finding, severity=Severity.INFO) for finding in findings]
 
 
 def _object_findings(model: Model, nics: Sequence[Endpoint]) -> list[Finding]:
@@ -451,7 +466,8 @@ def _unverified_title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     """Return the verdict on a pod without a problem; "" if all of its paths were verified."""
     names = [tr(STEP_NAMES[check.facts["target"]]) for check in checks if check.key == PATH_NOT_CHECKED]
     if not names:
-        return ""
+        allowed = tr("{pod} is set up, and OVN passes its connections.", pod=nic.key)
+        return Outcome.ALLOWED.headline(allowed) if is_only_allowed(checks) else ""
     return tr(
         "{pod} is set up. Paths not checked: {names}.", pod=nic.key, names=join(", ", dict.fromkeys(names))
     )

@@ -87,7 +87,7 @@ def _headline(nic: Endpoint, checks: Sequence[Finding], own: Sequence[Finding]) 
     if worst.severity in PASSED or not (worst.key.startswith("vm.") or worst in own):
         return ""
     if worst.key == _IPV4_ONLY:
-        return tr("The IPv4 network of {name} is OK.", name=_name(nic))
+        return tr("{name} is set up for IPv4.", name=_name(nic))
     sentence = tr("{text}.", text=worst.title)
     if worst.facts.get("is_doubtful"):
         return join(

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.object_cache import whole_object
 from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.kinds.ovn_nat import OvnNatRule
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.kinds.services import RouterLBRule, Service, SwitchLBRule, rule_of_service
@@ -114,7 +115,7 @@ def service_refs(cluster: Cluster) -> dict[str, ObjectRef]:
 
 
 def rule_lookup(cluster: Cluster) -> RuleLookup:
-    """Return a lookup for NAT rules and SwitchLBRules, which lists a kind once, and only when it is needed."""
+    """Return a lookup for NAT rules, SwitchLBRules and Vips, which lists a kind once, and only when it is needed."""
     return cache(partial(_rule_refs, cluster))
 
 
@@ -127,6 +128,8 @@ def _rule_refs(cluster: Cluster, kind: str) -> dict[str, ObjectRef]:
 
 
 def _rule_addresses(rule: TypedObject) -> list[str]:
+    if isinstance(rule, Vip):
+        return [rule.pod_id]
     if isinstance(rule, OvnNatRule):
         return [f"{external} {internal}" for external, internal in rule.translations]
     return split_list(rule.spec.vip) if isinstance(rule, SwitchLBRule) else []

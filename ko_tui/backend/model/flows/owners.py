@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.flows.logical import cookie_of, flow_rows, stage_hint
 from ko_tui.backend.model.flows.services import services_by_address
@@ -54,6 +55,13 @@ class NorthboundRows(NbRows):
     def policy_of(self, kind: str, namespace: str, port_group: str) -> ObjectRef | None:
         """Return the existing policy of a kind with this port group, or None."""
         return objects_by_port_group(self._cluster, kind, namespace or None).get(port_group)
+
+    def is_of_vip(self, port: NbRow) -> bool:
+        return super().is_of_vip(port) or port.mapping("external_ids").get("pod") in self._vip_ids
+
+    @cached_property
+    def _vip_ids(self) -> set[str]:
+        return {Vip(item).pod_id for item in read_or((), self._cluster.objects, Vip.resource)}
 
     def by_prefix(self, table: str, prefix: str) -> Sequence[NbRow]:
         """Return the matching rows. A search beyond the first table uses the copy, in place of an exec for each."""

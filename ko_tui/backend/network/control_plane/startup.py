@@ -6,7 +6,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import Self
 
 from ko_tui.backend.access.cluster.components import OVS
-from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, SYSTEM_NAMESPACE
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER, SYSTEM_NAMESPACE
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.facts.logged_errors import MAX_QUOTED, describe_pod
 from ko_tui.backend.model.facts.pod_failures import FailedPod, PodFailure, with_details
@@ -142,7 +142,18 @@ def dns_failures(model: Model) -> list[Problem]:
     return list(_problems(model, subject, [with_details(model.cluster, pod) for pod in pods]))
 
 
-def _problems(model: Model, subject: Components, pods: Sequence[FailedPod]) -> Iterator[Problem]:
+def setup_failures(model: Model, node: str) -> list[PodFails]:
+    """Return what :func:`check_pods` reports about the components that set up the pods of a node. Raises KoError."""
+    (subject,) = Components.all(model)
+    return [
+        problem
+        for problem in _problems(model, subject, all_failed_pods(model))
+        if (problem.name in (CENTRAL, CONTROLLER) and problem.has_outage)
+        or (problem.name in (OVS, CNI) and problem.node == node and problem.is_down)
+    ]
+
+
+def _problems(model: Model, subject: Components, pods: Sequence[FailedPod]) -> Iterator[PodFails]:
     for pod in pods:
         component = component_named(model, pod.component)
         logged = describe_pod(pod)

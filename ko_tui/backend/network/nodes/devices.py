@@ -11,7 +11,7 @@ from ko_tui.backend.model.facts.routes import devices_by_address
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import parse_address
@@ -72,20 +72,25 @@ class NicDown(Problem, frozen=True):
     effect = N_("The physical network or the tunnels that use it do not work on that node.")
     advice = N_("Check its state on {node}: ip link show {interface}")
     interface: str
+    rules: Sequence[Translation] = ()
+    ports: Sequence[str] = ()
 
     @property
     def label(self) -> str:
         return f"{self.subject.name} ({self.interface})"
 
     def affects(self, path: PacketPath) -> bool:
-        """Return whether the packet leaves by the bridge of this NIC, and that has no other NIC that works."""
-        node = self.subject.node
-        chassis = chassis_of(path.model, node)
-        if path.exit is None or path.exit[0] != node or chassis is None:
+        if path.exit is None or path.exit[0] != self.subject.node:
             return False
-        name = (chassis.bridges or {}).get(path.exit[1])
-        nics = bridge_nics(path.model, node, name) if name else ()
-        return self.interface in nics and set(nics).issubset(bridge(path.model, node).nics_down)
+        return _cuts_off(path.model, self.interface, *path.exit)
+
+
+def _cuts_off(model: Model, interface: str, node: str, network: str) -> bool:
+    """Return whether a NIC is on a node's bridge to a physical network, and that has no other NIC that works."""
+    chassis = chassis_of(model, node)
+    name = (chassis.bridges or {}).get(network) if chassis else None
+    nics = bridge_nics(model, node, name) if name else ()
+    return interface in nics and set(nics).issubset(bridge(model, node).nics_down)
 
 
 @NodeSubject.check
@@ -142,5 +147,19 @@ def _translations_to(model: Model, node: str, networks: set[str]) -> Sequence[Tr
 @NodeSubject.check
 def check_nics(model: Model, node: NodeSubject) -> Iterator[Problem]:
     """Check that the NICs of the node's bridges are up."""
-    for name in bridge(model, node.name).nics_down:
-        yield NicDown(node, name)
+    names = bridge(model, node.name).nics_down
+    try:
+        yield from [_nic_down_with_users(model, node, name) for name in names]
+    except UnreadError:
+        yield from (NicDown(node, name) for name in names)
+        raise
+
+
+def _nic_down_with_users(model: Model, node: NodeSubject, interface: str) -> NicDown:
+    """Return the problem with the NAT rules and the ports that it cuts off. Raises UnreadError."""
+    chassis = chassis_of(model, node.name)
+    if chassis is None:
+        return NicDown(node, interface)
+    networks = {name for name in chassis.bridges or () if _cuts_off(model, interface, node.name, name)}
+    rules = _translations_to(model, node.name, networks)
+    return NicDown(node, interface, rules, _ports_on(model, chassis.uuid, networks))

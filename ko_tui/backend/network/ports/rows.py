@@ -132,6 +132,8 @@ class LeftoverAddress(SharedAddress, frozen=True):
 
 
 class SharedRouterMac(SharedAddress, frozen=True):
+    """It can work for a while: two flows of ls_in_l2_lkup have the same match (kube-ovn issues 5377 and 5700)."""
+
     title = N_("The router's MAC address {address} is on several ports: {owners}")
     effect = N_("A node may send the packets for the gateway to the other port, where they are lost.")
     advice = N_(

@@ -148,9 +148,10 @@ def _check(trace: TracedPacket, model: Model, passage: _Passage) -> Finding | No
     from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
     from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
 
-    result = check_rows_of(model, _suspects(model, passage, port_filter, expected))
-    problems = [*result.problems, *result.passing]
     path = replace(packet_path(trace, model), acls=passage.with_expected(expected))
+    suspects = _suspects(model, passage, port_filter, expected)
+    result = check_rows_of(model, suspects, lambda item: item.affects(path))
+    problems = [*result.problems, *result.passing]
     difference = next(
         (item for item in problems if isinstance(item, PolicyDifference) and item.affects(path)), None
     )

@@ -42,7 +42,8 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
     from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
 
     path = replace(packet_path(trace, model), routing=routing)
-    problems = [problem for problem in check_rows_of(model, suspects).problems if problem.affects(path)]
+    result = check_rows_of(model, suspects, lambda problem: problem.affects(path))
+    problems = [problem for problem in result.problems if problem.affects(path)]
     if not problems:
         return None
     findings = cluster_findings(problems, {}, model.namespace)

@@ -138,7 +138,8 @@ def _findings(model: Model, table: str, uuid: str) -> Iterator[Finding]:
     from ko_tui.backend.network.invalid_matches import InvalidMatch, NameStartsWithDigit
     from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
 
-    for problem in check_rows_of(model, [ObjectRef(table, "", uuid)]).problems:
+    result = check_rows_of(model, [ObjectRef(table, "", uuid)], lambda item: isinstance(item, InvalidMatch))
+    for problem in result.problems:
         if isinstance(problem, InvalidMatch):
             finding = finding_of(problem, model.namespace)
             detail = problem.actual if isinstance(problem, NameStartsWithDigit) else problem.seen

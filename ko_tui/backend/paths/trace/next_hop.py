@@ -322,15 +322,14 @@ def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: s
 
 def _check_router_port(cluster: Cluster, subnet: str, router_port: str) -> None:
     """Raise WrongGatewayError if a router port has other addresses than its Subnet."""
-    from ko_tui.backend.network.difference import differences_in
+    from ko_tui.backend.network.difference import Difference
     from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
 
-    result = check_rows_of(current_model(cluster), () if cluster.is_past else [ObjectRef("Subnet", subnet)])
-    wrong = (
-        item
-        for item in differences_in(result.problems)
-        if (item.row, item.column) == (router_port, "networks")
-    )
+    def is_wrong(item: object) -> bool:
+        return isinstance(item, Difference) and (item.row, item.column) == (router_port, "networks")
+
+    subnets = () if cluster.is_past else [ObjectRef("Subnet", subnet)]
+    wrong = filter(is_wrong, check_rows_of(current_model(cluster), subnets, is_wrong).problems)
     for finding in cluster_findings(wrong, {}, cluster.namespace):
         raise WrongGatewayError(
             tr("{name}: {text}.", name=finding.title, text=finding.evidence), finding.next_step

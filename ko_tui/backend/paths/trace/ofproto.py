@@ -37,8 +37,6 @@ from ko_tui.backend.paths.trace.ofproto_passes import (
     read_lookups,
     tunnelled_copies,
 )
-from ko_tui.backend.paths.trace.outdated import why_outdated
-from ko_tui.backend.paths.trace.recorded import HOW_TO_RECORD, has_whole_path
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
@@ -50,6 +48,7 @@ from ko_tui.ovn.ovs_flow import connection_fields
 from ko_tui.ovn.packet import Packet
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import nearest
+from ko_tui.util.clock import now
 
 SECONDS = 30
 NEIGHBOUR_ATTEMPTS = 6  # to repeat a trace while a userspace switch resolves the tunnel's next hop
@@ -66,26 +65,6 @@ class NoDatapathTrace(ClusterError):
 
 class NoTraceInTime(NoDatapathTrace):
     """The ovs-vswitchd of a node does not respond."""
-
-
-def trace_requested_datapath(cluster: Cluster, result: TraceResult, cancel: Cancel) -> DatapathTrace:
-    """Return :func:`trace_datapath`, without the differences from an outdated trace.
-
-    Raises NoDatapathTrace for a connection that a snapshot has not recorded.
-    """
-    if not has_whole_path(cluster, result.plan):
-        raise NoDatapathTrace(
-            tr("ofproto/trace needs a live cluster, or a recording of this connection."),
-            tr(HOW_TO_RECORD, line=result.plan.request.line(), options=""),
-        )
-    trace = trace_datapath(cluster, result, cancel=cancel)
-    if trace.findings and (why := why_outdated(result, trace)):
-        passes = [
-            replace(each, lookups=[replace(lookup, fit="", fit_reason="") for lookup in each.lookups])
-            for each in trace.passes
-        ]
-        return DatapathTrace(passes, why, commands=trace.commands)
-    return trace
 
 
 def trace_datapath(
@@ -153,7 +132,7 @@ class _Tracer:
             obstacle = self._follow_tunnel() if self._passes[-1].end == "tunnel" else self._follow_choice()
         obstacle = obstacle or self._follow_physical_network()
         notes = [obstacle] if obstacle else []
-        return DatapathTrace(self._passes, notes=notes, commands=self._commands)
+        return DatapathTrace(self._passes, notes=notes, commands=self._commands, ended_at=now())
 
     def ports_of(self, node: str) -> SwitchPorts:
         """Return the ports of a node's br-int, and record the command that listed them."""

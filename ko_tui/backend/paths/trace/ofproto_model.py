@@ -99,6 +99,7 @@ class DatapathTrace(Struct, frozen=True):
     findings: Sequence[Finding] = ()  # the differences; the fact ``stage`` is an index into the logical trace
     notes: Sequence[str] = ()
     commands: Sequence[CommandRun] = ()
+    ended_at: float = 0.0  # by ``clock.now``
 
     @property
     def nodes(self) -> tuple[str, ...]:

@@ -9,12 +9,13 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from ko_tui.ovn.explain.northbound import NbRow, NbRows
+from ko_tui.ovn.explain.objects import load_balancer_object
 from ko_tui.ovn.explain.row_owners import describe_row, without_port
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 
 RuleLookup = Callable[[str], Mapping[str, ObjectRef]]
-"""Returns the objects of a kind of NAT rule by ``EXTERNAL INTERNAL`` address, or the SwitchLBRules by their VIP."""
+"""Returns NAT rules by ``EXTERNAL INTERNAL`` address, SwitchLBRules by their VIP, or Vips by ``NAMESPACE/NAME``."""
 
 _NAT_KINDS = {"dnat_and_snat": "OvnFip", "snat": "OvnSnatRule"}
 
@@ -38,6 +39,10 @@ class HistoryRows(NbRows):
         kind = _NAT_KINDS.get(nat.text("type"))
         return self._rules(kind).get(f"{nat.text('external_ip')} {nat.text('logical_ip')}") if kind else None
 
+    def is_of_vip(self, port: NbRow) -> bool:
+        is_listed = port.mapping("external_ids").get("pod") in self._rules("Vip")
+        return is_listed or any(map(super().is_of_vip, self.by_prefix(port.table, port.uuid)))
+
     def vip_owner(self, vip: str, balancer_owner: ObjectRef | None) -> ObjectRef | None:
         """OVN does not keep the name of a deleted Service, so in a load balancer of a Vpc the address is its name."""
         address = without_port(vip)
@@ -50,7 +55,8 @@ class HistoryRows(NbRows):
         # A cluster always has a Service, unless they cannot be read.
         if balancer_owner is None or balancer_owner.kind != "Vpc" or not self._services:
             return balancer_owner
-        return ObjectRef("SwitchLBRule" if address in self._checked_addresses else "Service", address)
+        is_of_rule = address in self._checked_addresses and balancer_owner.name not in self._balancing_routers
+        return ObjectRef("SwitchLBRule" if is_of_rule else "Service", address)
 
     def subject_of(self, row: NbRow, vip: str = "") -> ObjectRef:
         """Return what a change of a row, or of its ``vip``, is listed under: its owner, else the row itself."""
@@ -67,8 +73,18 @@ class HistoryRows(NbRows):
         return self._ports_by_address.get(address)
 
     @cached_property
+    def _balancing_routers(self) -> set[str]:
+        """The routers that have had a RouterLBRule. There, only the Service of a rule is certain."""
+        return {
+            router.text("name")
+            for balancer in self.of_table("Load_Balancer")
+            if load_balancer_object(balancer.text("name"))
+            for router in self.referring("Logical_Router", "load_balancer", balancer.uuid)
+        }
+
+    @cached_property
     def _checked_addresses(self) -> set[str]:
-        """The VIPs with a health check. Kube-OVN writes one only for those of SwitchLBRules."""
+        """The VIPs with a health check. Kube-OVN writes one only for those of SwitchLBRules and RouterLBRules."""
         return {without_port(row.text("vip")) for row in self.of_table("Load_Balancer_Health_Check")}
 
     @cached_property

@@ -206,6 +206,8 @@ class _Log:
             return not _nbctl_command(transaction)
         is_new = count > 0
         seconds = _FOLLOWING_SECONDS.get((fact.form, is_new), _PORT_SECONDS)
+        if _nbctl_command(transaction):  # a manual edit follows only from its own transaction
+            seconds = 0.0
         times = self._port_events[is_new].get(fact.port, ())
         return any(abs(transaction.time - time) <= seconds for time in times)
 

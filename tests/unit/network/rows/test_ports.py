@@ -13,18 +13,22 @@ from ko_tui.backend.access.kinds.ips import Vip
 from ko_tui.backend.commands.whois.query import whois
 from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.current import whole_model
+from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import RowBatch, row_subject
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.workloads import pod_nics
 from ko_tui.backend.network.ports.node_rows import JoinPort
 from ko_tui.backend.network.ports.row_differences import NoPort, PortDifference, WrongAddresses
 from ko_tui.backend.network.ports.rows import Missing, WrongMac
 from ko_tui.backend.network.ports.unowned_rows import ManualPort, UnownedPort
 from ko_tui.backend.network.row_checks import check_rows_of
+from ko_tui.errors import ClusterError
+from ko_tui.ovn.explain.row_owners import owner_of
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import all_differences, check_all_rows, row_differences, row_findings
-from tests.support.saved import open_model
+from tests.support.saved import open_model, uncached
 from tests.unit.network.questions import nic_of
 
 PORTS, GROUPS = "Logical_Switch_Port", "Port_Group"
@@ -150,7 +154,7 @@ def test_only_a_repeated_comparison_stays_in_memory(repeated: bool) -> None:
 
 def test_only_some_objects_are_compared(cluster: ChangedCluster) -> None:
     cluster.delete(GROUPS, GATEWAY)
-    result = check_rows_of(Model(cluster.session), [ObjectRef("Pod", "client", namespace="default")])
+    result = check_rows_of(Model(cluster.session), [ObjectRef("Pod", "client", namespace="default")], bool)
     (difference,) = all_differences(result)
     assert (difference.key, difference.affected) == ("drift.gateway_group", [POD])
 
@@ -196,3 +200,39 @@ def test_a_difference_is_the_cause_of_what_northd_makes_of_it(
         Model(cluster.session), [nic_of(cluster, POD), row_subject("Pod", POD)], waits=False
     )
     assert [(type(first), type(second)) for second, first in result.causes.items()] == [(cause, effect)]
+
+
+def test_an_unrelated_difference_hides_no_failed_read(cluster: ChangedCluster) -> None:
+    source = uncached(cluster.session)
+
+    def failing(read: Callable[..., object]) -> Callable[..., object]:
+        def read_others(resource: Any, *args: Any, **options: Any) -> object:
+            if resource.plural == "networkpolicies":
+                raise ClusterError("timed out", "")
+            return read(resource, *args, **options)
+
+        return read_others
+
+    for name in ("get", "list"):
+        cluster.patches.setattr(source, name, failing(getattr(source, name)))
+    cluster.delete(GROUPS, GATEWAY)
+    objects = [
+        ObjectRef("Pod", "client", namespace="default"),
+        ObjectRef("NetworkPolicy", "np1", namespace="prod"),
+    ]
+    assert check_rows_of(Model(cluster.session), objects, bool).problems
+    with pytest.raises(UnreadError):
+        check_rows_of(Model(cluster.session), objects, lambda problem: False)
+
+
+@pytest.mark.parametrize(
+    ("vip_type", "kind"), [("switch_lb_vip", "Vip"), ("kube_host_vm_vip", "Vip"), ("", "Pod")]
+)
+def test_the_owner_of_the_port_of_a_vip(cluster: ChangedCluster, vip_type: str, kind: str) -> None:
+    cluster.insert(PORTS, {"name": "front.default", "external_ids": ["map", [["pod", "default/front"]]]})
+    cluster.add_object(
+        "Vip", {"metadata": {"name": "front"}, "spec": {"namespace": "default", "type": vip_type}}
+    )
+    rows = NorthboundRows(cluster.session)
+    owner = owner_of(rows.by_text(PORTS, "name", "front.default")[0], rows)
+    assert owner and (owner.kind, owner.name) == (kind, "front")
