@@ -17,12 +17,13 @@ from ko_tui.backend.commands.status import node_connections
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.paths.trace import ofproto, outdated
 from ko_tui.errors import ClusterError
+from tests.support.faults.making import at
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.pingers import Pingers
-from tests.support.lab.places import at, until
+from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
-from tests.support.lab_connections import CLIENT, DNS, NODE, changed, connects
+from tests.support.lab_connections import CLIENT, DNS, NODE, POD, SERVER, UNDO_ACLS, changed, connects
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 FLOW = "br-int table=0,priority=500,udp,tp_dst=53"
@@ -149,7 +150,9 @@ def test_a_change_during_the_trace_is_no_fault_of_a_node(lab: RunningLab, line: 
         assert answer.status == 3 and "changed in the SB database" in str(answer.document)
 
 
-@pytest.mark.parametrize("line", [f"trace {CLIENT} {DNS}", f"follow {CLIENT} default/server udp 53 --probe"])
+@pytest.mark.parametrize(
+    "line", [f"trace {CLIENT} {DNS}", f"follow {CLIENT} {SERVER} udp 53 --probe --allow-write"]
+)
 @pytest.mark.parametrize("catches_up", [False, True])
 def test_a_node_that_catches_up_is_not_blamed(lab: RunningLab, line: str, catches_up: bool) -> None:
     repeat = outdated._why_not_repeated
@@ -174,6 +177,14 @@ def test_an_unrelated_change_hides_no_difference(lab: RunningLab) -> None:
     port = "nb: lsp-add ovn-default new -- lsp-set-addresses new '02:00:00:00:00:09 10.16.9.9'"
     with changed(lab, with_cookie, REDIRECT), changed_before_openflow(lab, port, "nb: lsp-del new"):
         assert alarms(lab, "why", CLIENT) == [("connection.dns", "node_differs")]
+
+
+def test_an_acl_on_established_connections(lab: RunningLab) -> None:
+    acl = "nb: acl-add ovn-default to-lport 1500 'tcp.dst == 8080 && ct.est' drop"
+    assert connects(lab, POD)
+    with changed(lab, acl, UNDO_ACLS):
+        assert not connects(lab, POD)
+        assert run_json(lab, "trace", CLIENT, *POD.split()).status == 1
 
 
 def test_openflow_that_differs(lab: RunningLab) -> None:

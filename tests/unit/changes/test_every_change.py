@@ -210,17 +210,15 @@ def test_the_port_of_a_deleted_vip_is_no_pod(databases: tuple[Database, Database
     assert {(change.object.kind, change.object.path) for change in changes} == {("Vip", "new")}
 
 
-@pytest.mark.parametrize(("comment", "count"), [("", 1), ("ovn-nbctl: pg-set-ports", 2)])
+@pytest.mark.parametrize(("comment", "is_listed"), [("", False), ("ovn-nbctl: pg-set-ports", True)])
 def test_a_manual_edit_of_a_new_port_is_listed(
-    databases: tuple[Database, Database], comment: str, count: int
+    databases: tuple[Database, Database], comment: str, is_listed: bool
 ) -> None:
-    group = next(row for row in databases[0].table("Port_Group").rows() if "np" in row["external_ids"])
+    group = next(row for row in databases[0].table("Port_Group").rows() if row["name"] == "web.from.pay.shop")
     ports = ["set", [["uuid", uuid] for uuid in (*group["ports"], NEW)]]
     edit = {"Port_Group": {group["_uuid"]: {"ports": ports}}}
-    assert (
-        len(find_changes(history(databases[0], (1.0, NEW_PORT), (6.0, edit), comment=comment), {}).listed)
-        == count
-    )
+    changes = find_changes(history(databases[0], (1.0, NEW_PORT), (6.0, edit), comment=comment), {}).listed
+    assert any(change.object.kind == "NetworkPolicy" for change in changes) is is_listed
 
 
 @pytest.mark.parametrize(("on_router", "kind"), [((), "SwitchLBRule"), ((NEW,), "Service")])

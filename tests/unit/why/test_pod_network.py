@@ -172,7 +172,6 @@ def test_a_crashing_controller_is_named_beside_another_cause() -> None:
 
 
 def test_a_drop_by_the_conntrack_state_at_a_router_port_is_not_checked() -> None:
-    """With these flows changed in the lab, real pings still reached the gateway."""
     flows = changed_model().rows("sb", "Logical_Flow", ("_uuid", "external_ids", "priority")).value
     commits = (
         row for row in flows if row["external_ids"]["stage-name"] == "ls_out_stateful" and row["priority"]
@@ -180,5 +179,5 @@ def test_a_drop_by_the_conntrack_state_at_a_router_port_is_not_checked() -> None
     session = changed_model(
         *(("sb", "Logical_Flow", str(row["_uuid"]), {"actions": "drop;"}) for row in commits)
     )
-    assert Why("default/client", ("10.16.0.1", "icmp")).run(session).ok is None
+    assert Why("default/client", ("100.64.0.1", "icmp")).run(session).ok is None
     assert Why("default/client", ("default/server", "icmp")).run(session).ok is False

@@ -22,6 +22,7 @@ from ko_tui.backend.paths.trace.next_hop import choose_mac
 from ko_tui.backend.paths.trace.plan import NEW_CONNECTION, UNKNOWN_MAC
 from ko_tui.backend.paths.trace.return_path import REPLY_STATE, TCP_SYN_ACK
 from ko_tui.backend.paths.trace.run import run_trace
+from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import ECHO_TYPES, Packet, Protocol
 from ko_tui.ovn.simulate.conntrack import Tracker
@@ -80,13 +81,18 @@ class Legs:
         raise PathEnds(finding=replace(finding, cause=leg.diagnosis.cause_object or finding.cause))
 
     def pass_ack(self) -> None:
-        """Raise PathEnds if an ACL on TCP flags drops the third packet of the connection."""
+        """Raise PathEnds if an ACL on TCP flags or on the conntrack state drops the third packet of the connection."""
         request = self.last_request
         if request is None or request.plan.packet.protocol is not Protocol.TCP:
             return
         ack = simulate_verdict(self._cluster, ack_plan(request.plan), connections=self._connections)
         outcome = ack.traced.outcome
-        if ack.works is False and outcome and outcome.decided and "tcp.flags" in outcome.decided.match:
+        if ack.works is not False or outcome is None or outcome.decided is None:
+            return
+        flow = outcome.decided
+        if "tcp.flags" in flow.match or (
+            "ct." in flow.match and ACL_OFFSET <= flow.priority < NORTHD_PRIORITY
+        ):
             advice = next_step("acl", switch=outcome.datapath).text
             raise PathEnds(finding=verdict_finding("acl", Verdict.DROPPED, ack.flows.headline, advice))
 
