@@ -151,7 +151,7 @@ def test_a_change_during_the_trace_is_no_fault_of_a_node(lab: RunningLab, line: 
 
 
 @pytest.mark.parametrize(
-    "line", [f"trace {CLIENT} {DNS}", f"follow {CLIENT} {SERVER} udp 53 --probe --allow-write"]
+    "line", [f"trace {CLIENT} {DNS}", f"follow {CLIENT} {SERVER} udp 53 --probe --allow-write --yes {CLIENT}"]
 )
 @pytest.mark.parametrize("catches_up", [False, True])
 def test_a_node_that_catches_up_is_not_blamed(lab: RunningLab, line: str, catches_up: bool) -> None:

@@ -23,6 +23,14 @@ def test_refused_node_gives_no_tick(cluster: ChangedCluster) -> None:
     assert Pods("~^default/web-1$").run(cluster.session).ok is None
 
 
+def test_refused_drop_counters_give_no_tick(cluster: ChangedCluster) -> None:
+    def refuse(_: str) -> str:
+        raise ForbiddenError("denied")
+
+    cluster.edit_output("kube-ovn-worker2", "dump-flows", refuse)
+    assert Pods("~^default/web-1$").run(cluster.session).ok is None
+
+
 def test_pod_without_its_subnet_gets_no_tick(cluster: ChangedCluster) -> None:
     cluster.delete_object("Subnet", "dhcp-net")
     (row,) = Pods("~^default/dhcp-pod$").run(cluster.session).pods

@@ -39,6 +39,7 @@ class Legs:
         self._cluster = predicted.model.cluster
         self._record = record
         self._connections = Tracker()
+        self._established: Tracker | None = None  # after the reply to the last request
         self._known = [predicted.plan.destination, predicted.plan.client]
         self.passed: list[TraceResult] = []  # also those of ARP
         self.last_request: TraceResult | None = None
@@ -51,6 +52,7 @@ class Legs:
         plan = replace(plan, packet=replace(plan.packet, eth_dst=self._next_hop_mac(host, plan, routed)))
         if routed.packet.is_reply:
             leg = run_trace(self._cluster, plan, connections=self._connections)
+            self._established = self._established or leg.connections
         else:
             leg = self.last_request = self._trace_request(plan)
             if nic.lsp in leg.traced.outputs:  # ovn-trace does not show the SNAT of a hairpin
@@ -85,13 +87,15 @@ class Legs:
         request = self.last_request
         if request is None or request.plan.packet.protocol is not Protocol.TCP:
             return
-        ack = simulate_verdict(self._cluster, ack_plan(request.plan), connections=self._connections)
+        ack = simulate_verdict(
+            self._cluster, ack_plan(request.plan), connections=self._established or self._connections
+        )
         outcome = ack.traced.outcome
         if ack.works is not False or outcome is None or outcome.decided is None:
             return
         flow = outcome.decided
         if "tcp.flags" in flow.match or (
-            "ct." in flow.match and ACL_OFFSET <= flow.priority < NORTHD_PRIORITY
+            "ct." in flow.match and ACL_OFFSET <= (flow.priority or 0) < NORTHD_PRIORITY
         ):
             advice = next_step("acl", switch=outcome.datapath).text
             raise PathEnds(finding=verdict_finding("acl", Verdict.DROPPED, ack.flows.headline, advice))
