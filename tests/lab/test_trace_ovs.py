@@ -16,9 +16,10 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath, trace_requested_datapath
+from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_counts import live_counts
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main

@@ -169,7 +169,10 @@ def test_a_node_that_catches_up_is_not_blamed(lab: RunningLab, line: str, catche
     ):
         answer = run_json(lab, *line.split())
     assert ("a node changed the OpenFlow" in str(answer.document)) is catches_up
-    assert ("node_differs" in str(answer.document)) is not catches_up
+    findings = answer.document["findings"]
+    assert (
+        any(item["key"] == "node_differs" or "table" in item["facts"] for item in findings) is not catches_up
+    )
 
 
 def test_an_unrelated_change_hides_no_difference(lab: RunningLab) -> None:
