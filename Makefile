@@ -63,7 +63,8 @@ test-release: $(STAMP)
 ## make test-cluster CONTEXT=NAME: compare verdicts with real connections on a cluster with Kube-OVN, in a temporary namespace
 test-cluster: $(STAMP)
 	$(if $(and $(CONTEXT),$(filter command line,$(origin CONTEXT))),,$(error Name the kubeconfig context: make test-cluster CONTEXT=NAME))
-	@KO_TUI_TEST_CONTEXT='$(CONTEXT)' $(BIN)/python -m pytest --tb=short $(call tests,tests/cluster)
+	@KO_TUI_TEST_CONTEXT='$(CONTEXT)' $(foreach name,OUTSIDE THROWAWAY SAVE,KO_TUI_TEST_$(name)='$(if $(filter command line,$(origin $(name))),$($(name)))') \
+		$(BIN)/python -m pytest --tb=short $(call tests,tests/cluster)
 
 ## make record: update the recorded outputs of all commands and the pictures of all screens; then read git diff
 record: $(STAMP)

@@ -3,6 +3,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: far}
 spec:
+  ipFamilyPolicy: PreferDualStack
   type: NodePort
   selector: {pod: far}
   ports:
@@ -13,6 +14,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: both}
 spec:
+  ipFamilyPolicy: PreferDualStack
   selector: {role: server}
   ports:
   - {port: 80, targetPort: 8080}
@@ -21,6 +23,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: headless}
 spec:
+  ipFamilyPolicy: PreferDualStack
   clusterIP: None
   selector: {pod: far}
   ports:
@@ -30,6 +33,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: local}
 spec:
+  ipFamilyPolicy: PreferDualStack
   type: NodePort
   externalTrafficPolicy: Local
   selector: {pod: far}
@@ -40,6 +44,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: guarded}
 spec:
+  ipFamilyPolicy: PreferDualStack
   type: NodePort
   selector: {pod: guarded}
   ports:
@@ -49,6 +54,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: miswired}
 spec:
+  ipFamilyPolicy: PreferDualStack
   type: NodePort
   selector: {pod: far}
   ports:
@@ -58,6 +64,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: empty}
 spec:
+  ipFamilyPolicy: PreferDualStack
   type: NodePort
   selector: {pod: absent}
   ports:

@@ -3,6 +3,7 @@ kind: Pod
 metadata:
   name: $name
   labels: {pod: $name, role: $role}
+  annotations: $annotations
 spec:
   nodeName: $node
   hostNetwork: $host_network
@@ -15,5 +16,5 @@ spec:
     imagePullPolicy: IfNotPresent
     command: $command
     ports: $ports
-    env: [{name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
+    env: [{name: POD_IPS, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}]
     securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

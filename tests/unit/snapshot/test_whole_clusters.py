@@ -1,0 +1,38 @@
+"""Replay the clusters that ``make test-cluster SAVE=...`` saved, and compare with their real connections."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from functools import cache
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from tests.support.cluster_results import read_results, trace
+from tests.support.folders import FIXTURES
+
+SNAPSHOTS = sorted((FIXTURES / "clusters").glob("*.kosnap"))
+CASES = {f"{path.stem}-{result.name}": (path, result) for path in SNAPSHOTS for result in read_results(path)}
+
+
+@pytest.fixture(scope="module")
+def saved() -> Iterator[Callable[[Path], Cluster]]:
+    """Opens each snapshot once."""
+    with ExitStack() as stack:
+        yield cache(
+            lambda path: stack.enter_context(closing(open_session(SessionOptions(snapshot=str(path)))))
+        )
+
+
+@pytest.mark.sample(every=29)
+@pytest.mark.parametrize("name", CASES)
+def test_the_verdict_agrees_with_the_real_connection(saved: Callable[[Path], Cluster], name: str) -> None:
+    path, live = CASES[name]
+    outcome, headline = trace(saved(path), live.line)
+    accepted = {"right"} if live.grade == "right" else {"right", "unknown"}
+    assert replace(live, outcome=outcome).grade in accepted, f"{live}: {headline}"
