@@ -10,10 +10,11 @@ import secrets
 import shlex
 from collections import Counter
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import ExitStack, closing
 from itertools import count
 from pathlib import Path
+from typing import Any, cast
 
 import pytest
 
@@ -30,7 +31,10 @@ pytestmark = pytest.mark.timeout(1200)
 
 HEALTH_COMMANDS = ("status", "diagnose all")
 CHURN_SECONDS = 6  # the lifetime of a pod
+CONCURRENT_CONNECTIONS = 3
 MIN_DEFINITE = 0.95
+
+Comparisons = dict[tuple[str, int], Future[tuple[Result, str]]]
 
 
 def option(name: str) -> str:
@@ -103,20 +107,41 @@ def test_pod_churn_causes_no_warning(workloads: Workloads) -> None:
     assert not failed, "\n".join(failed)
 
 
+def compare(workloads: Workloads, cluster: Cluster, name: str, version: int) -> tuple[Result, str]:
+    """Trace a connection, and then try it. Return the result and a summary."""
+    line = workloads.trace_line(CONNECTIONS[name], version)
+    outcome, headline = trace(cluster, line)
+    real = workloads.connect(CONNECTIONS[name], version)
+    result = Result(f"ipv{version}-{name}", line, name in INSIDE, real, outcome)
+    return result, f"ko-tui trace {line}: {headline} Real connection: {real}"
+
+
+@pytest.fixture(scope="module")
+def comparisons(request: pytest.FixtureRequest, workloads: Workloads, cluster: Cluster) -> Iterator[Comparisons]:
+    """The selected connections that the cluster has. A few run at once, because many wait for a timeout."""
+    selected = [
+        (item.callspec.params["name"], item.callspec.params["version"])
+        for item in cast("list[Any]", request.session.items)
+        if "comparisons" in item.fixturenames
+    ]
+    pool = ThreadPoolExecutor(CONCURRENT_CONNECTIONS)
+    yield {
+        (name, version): pool.submit(compare, workloads, cluster, name, version)
+        for name, version in selected
+        if workloads.resolve(CONNECTIONS[name], version)
+    }
+    pool.shutdown(cancel_futures=True)
+
+
 @pytest.mark.parametrize("name", CONNECTIONS)
 @pytest.mark.parametrize("version", [4, 6], ids="ipv{}".format)
 def test_the_verdict_agrees_with_a_real_connection(
-    workloads: Workloads, cluster: Cluster, results: list[Result], name: str, version: int
+    comparisons: Comparisons, results: list[Result], name: str, version: int
 ) -> None:
-    connection = CONNECTIONS[name]
-    if not workloads.resolve(connection, version):
+    if (name, version) not in comparisons:
         pytest.skip("the cluster lacks this family or subnet, or the test needs OUTSIDE or THROWAWAY")
-    line = workloads.trace_line(connection, version)
-    outcome, headline = trace(cluster, line)
-    real = workloads.connect(connection, version)
-    result = Result(f"ipv{version}-{name}", line, name in INSIDE, real, outcome)
+    result, summary = comparisons[name, version].result()
     results.append(result)
-    summary = f"ko-tui trace {line}: {headline} Real connection: {real}"
     if result.grade == "unknown":
         pytest.xfail(summary)
     assert result.grade == "right", summary
