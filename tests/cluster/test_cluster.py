@@ -117,7 +117,9 @@ def compare(workloads: Workloads, cluster: Cluster, name: str, version: int) -> 
 
 
 @pytest.fixture(scope="module")
-def comparisons(request: pytest.FixtureRequest, workloads: Workloads, cluster: Cluster) -> Iterator[Comparisons]:
+def comparisons(
+    request: pytest.FixtureRequest, workloads: Workloads, cluster: Cluster
+) -> Iterator[Comparisons]:
     """The selected connections that the cluster has. A few run at once, because many wait for a timeout."""
     selected = [
         (item.callspec.params["name"], item.callspec.params["version"])

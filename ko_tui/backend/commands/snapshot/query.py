@@ -23,6 +23,7 @@ from ko_tui.backend.commands.snapshot.redaction.copy import redact_snapshot
 from ko_tui.backend.commands.snapshot.save import save_snapshot, temporary_snapshot
 from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.names.printed_names import whole_name
+from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import check_request, parse_line
 from ko_tui.errors import UsageError
@@ -160,9 +161,16 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     def _connections(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> list[NamedConnection]:
         """Return the connections to save. All names are resolved before the first probe."""
         requests = (parse_line(line, namespace=cluster.default_namespace) for line in self.connection)
+        plans = []
         with cluster.question():
-            chosen = (with_chosen_pods(cluster, request, frontend, checks_dns=True) for request in requests)
-            plans = [make_plan(cluster, request) for request in chosen]
+            for request in requests:
+                try:
+                    chosen = with_chosen_pods(cluster, request, frontend, checks_dns=True)
+                    plans.append(make_plan(cluster, chosen))
+                except VERDICT_ERRORS as error:
+                    frontend.note(
+                        tr("No path to record for {line}: {reason}", line=request.line(), reason=error.what)
+                    )
         return [
             tried(cluster, plan, cancel, frontend) if self.probe else NamedConnection(plan) for plan in plans
         ]
