@@ -30,7 +30,7 @@ from tests.support.lab.places import until
 pytestmark = pytest.mark.timeout(1200)
 
 HEALTH_COMMANDS = ("status", "diagnose all")
-CHURN_SECONDS = 6  # the lifetime of a pod
+CHURN_SECONDS = 3  # between two replacements of the pods
 CONCURRENT_CONNECTIONS = 3
 MIN_DEFINITE = 0.95
 

@@ -107,9 +107,10 @@ class Workloads:
             self._add(f"eip_{use}", self.context.get("iptables-eips.kubeovn.io")[name]["status"]["ip"])
 
     def replace_pods(self, generation: int) -> None:
-        """Start a pod on each node, and begin to delete those of the last call, even if they are not ready."""
-        self.context.kubectl("delete", "pods", "-l", "role=churn", "--wait=false")
+        """Start a pod on each node, and delete those of the last call, even if they are not ready."""
         self.context.create(*(self._pod_manifest(f"churn-{generation}-{i}", i, "churn") for i in (0, 1)))
+        previous = (f"churn-{generation - 1}-{i}" for i in (0, 1))
+        self.context.kubectl("delete", "pods", *previous, "--ignore-not-found", "--timeout=180s")
 
     def _add(self, field: str, *addresses: str) -> None:
         for address in addresses:
