@@ -13,6 +13,9 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from tests.support.cluster_results import read_results, trace
 from tests.support.folders import FIXTURES
 
@@ -36,3 +39,10 @@ def test_the_verdict_agrees_with_the_real_connection(saved: Callable[[Path], Clu
     outcome, headline = trace(saved(path), live.line)
     accepted = {"right"} if live.grade == "right" else {"right", "unknown"}
     assert replace(live, outcome=outcome).grade in accepted, f"{live}: {headline}"
+
+
+def test_a_connection_without_a_path_does_not_prevent_a_snapshot(saved: Callable[[Path], Cluster]) -> None:
+    path, dropped = CASES["ipv6-nftables-ipv6-outside-local-without-endpoint"]
+    _, working = CASES["ipv6-nftables-ipv6-outside-local-with-endpoint"]
+    query = SnapshotQuery("save", "unused", connection=(dropped.line, working.line))
+    assert len(query._connections(saved(path), Cancel(), Frontend())) == 1
