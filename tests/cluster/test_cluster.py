@@ -159,6 +159,7 @@ def test_most_verdicts_are_definite(results: list[Result], capsys: pytest.Captur
     assert inside.total() - inside["unknown"] >= MIN_DEFINITE * inside.total()
 
 
+@pytest.mark.timeout(3600)
 def test_the_cluster_is_saved(context: Context, results: list[Result]) -> None:
     if not option("SAVE") or not results:
         pytest.skip("needs SAVE=FILE.kosnap")

@@ -16,6 +16,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
+from ko_tui.cli.entry import main
 from tests.support.cluster_results import read_results, trace
 from tests.support.folders import FIXTURES
 
@@ -46,3 +47,9 @@ def test_a_connection_without_a_path_does_not_prevent_a_snapshot(saved: Callable
     _, working = CASES["ipv6-nftables-ipv6-outside-local-with-endpoint"]
     query = SnapshotQuery("save", "unused", connection=(dropped.line, working.line))
     assert len(query._connections(saved(path), Cancel(), Frontend())) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", SNAPSHOTS, ids=lambda path: path.stem)
+def test_the_status_is_healthy(path: Path) -> None:
+    assert main([f"--snapshot={path}", "status"]) == 0
