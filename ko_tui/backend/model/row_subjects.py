@@ -121,7 +121,8 @@ def uncompared(result: CheckResult) -> list[UncomparedKind]:
         for error in errors:
             if error.source == NORTHBOUND:
                 return [UncomparedKind(NORTHBOUND, error.reason, not error.is_not_saved)]
-            kind = error.source if error.source and error.cause is None else subject.kind
+            names_source = error.cause is None or (error.is_error and error.source in KINDS)
+            kind = error.source if error.source and names_source else subject.kind
             kinds[kind, error.reason] = UncomparedKind(kind, error.reason, error.is_error)
     return list(kinds.values())
 

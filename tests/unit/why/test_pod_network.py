@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import ApiUnavailableError, Listing, Resource
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.commands.why.query import Why, explain_network
 from ko_tui.backend.model.finding import PASSED
@@ -181,3 +183,17 @@ def test_a_drop_by_the_conntrack_state_at_a_router_port_is_not_checked() -> None
     )
     assert Why("default/client", ("100.64.0.1", "icmp")).run(session).ok is None
     assert Why("default/client", ("default/server", "icmp")).run(session).ok is False
+
+
+def test_a_failed_read_is_named_by_its_own_kind(monkeypatch: pytest.MonkeyPatch) -> None:
+    session = ChangedCluster().session
+    list_objects = session.source.list
+
+    def fail_for_policies(resource: Resource, **options: Any) -> Listing:
+        if resource.plural == "networkpolicies":
+            raise ApiUnavailableError("It timed out.")
+        return list_objects(resource, **options)
+
+    monkeypatch.setattr(session.source, "list", fail_for_policies)
+    result = Why("default/client").run(session)
+    assert result.ok is None and "NetworkPolicy" in result.title

@@ -11,6 +11,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
+from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import PathPart, PathStep, StepKind
@@ -147,7 +148,9 @@ def reading(part: PathPart, place: str) -> Iterator[None]:
     except KoError as failure:
         error = UnreadError.of(failure, place)
         step = PathStep(part, place, tr("not read: {why}", why=error.what), "unread")
-        title = tr("{name} could not be read: {why}", name=place, why=error.what)
+        title = error.what
+        if not isinstance(failure, NoDestinationMacError):  # that concerns the next hop, and not this place
+            title = tr("{name} could not be read: {why}", name=place, why=title)
         raise PathEnds(
             step, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, place=place)
         ) from None
