@@ -33,6 +33,7 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.lookup import NotTraceableError, owner_of_address
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_address, read_nat_rules
 from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
 from ko_tui.backend.network.services.endpoints import service_slices
@@ -369,8 +370,9 @@ class _EntranceSearch:
         )
         node = nodes[entry_node or next(iter(nodes))]
         if service.external_traffic_policy == "Local" and endpoints and all(end.node for end in endpoints):
-            node = _node_with_local_endpoint(service, endpoints, nodes, entry_node)
-            endpoints = [endpoint for endpoint in endpoints if endpoint.node == node.name]
+            if not self._ipvs_uses_other_nodes(entry_node, port, endpoints):
+                node = _node_with_local_endpoint(service, endpoints, nodes, entry_node)
+                endpoints = [endpoint for endpoint in endpoints if endpoint.node == node.name]
             node = replace(node, ips=self.client.ips)  # kube-proxy keeps the client's address
         else:
             node = replace(node, ips=(node.subnet_ip(self.family),))
@@ -388,6 +390,17 @@ class _EntranceSearch:
                 port=endpoint.ports[port.name],
                 dialled=self._dialled(service, port, nodes[node.name].ip(self.family)),
             )
+
+    def _ipvs_uses_other_nodes(self, node: str, port: ServicePort, endpoints: Sequence[Backend]) -> bool:
+        """Return whether a node without an endpoint still forwards a NodePort, as kube-proxy's IPVS mode does."""
+        if not node or any(endpoint.node == node for endpoint in endpoints):
+            return False
+        from ko_tui.backend.model.facts.stack import Stack  # loads many parsers
+
+        servers = (
+            read_or(None, Stack(current_model(self.cluster), node, "", self.family).virtual_servers) or {}
+        )
+        return any(servers.get((port.protocol.lower(), with_port(ip, port.node_port))) for ip in self.targets)
 
     def _dialled(self, service: Service, port: ServicePort, node_address: str) -> str:
         if self.destination.kind != "service":
