@@ -46,3 +46,8 @@ def test_a_connection_without_a_path_does_not_prevent_a_snapshot(saved: Callable
     _, working = CASES["ipv6-nftables-ipv6-outside-local-with-endpoint"]
     query = SnapshotQuery("save", "unused", connection=(dropped.line, working.line))
     assert len(query._connections(saved(path), Cancel(), Frontend())) == 1
+
+
+def test_ipvs_forwards_a_local_service_to_another_node(saved: Callable[[Path], Cluster]) -> None:
+    path, live = CASES["ipv4-ipvs-ipv4-outside-local-to-centralized-subnet"]
+    assert (live.real, trace(saved(path), live.line)[0]) == ("ok", "allowed")
