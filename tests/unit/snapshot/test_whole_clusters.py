@@ -13,10 +13,11 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.access.source import NODES, Cancel, ExecResult
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.cli.entry import main
+from tests.support.changed_rows import ChangedCluster
 from tests.support.cluster_results import read_results, trace
 from tests.support.folders import FIXTURES
 
@@ -53,3 +54,17 @@ def test_a_connection_without_a_path_does_not_prevent_a_snapshot(saved: Callable
 @pytest.mark.parametrize("path", SNAPSHOTS, ids=lambda path: path.stem)
 def test_the_status_is_healthy(path: Path) -> None:
     assert main([f"--snapshot={path}", "status"]) == 0
+
+
+def test_ipvs_forwards_a_local_service_to_another_node(saved: Callable[[Path], Cluster]) -> None:
+    path, live = CASES["ipv4-ipvs-ipv4-outside-local-to-centralized-subnet"]
+    assert (live.real, trace(saved(path), live.line)[0]) == ("ok", "allowed")
+
+
+@pytest.mark.slow
+def test_a_local_service_gets_no_verdict_if_ipvs_cannot_be_read() -> None:
+    path, live = CASES["ipv4-ipvs-ipv4-outside-local-to-centralized-subnet"]
+    cluster = ChangedCluster(str(path))
+    for node in cluster.session.objects(NODES):
+        cluster.edit_output(node.name, "ipvsadm", lambda _: ExecResult(b"", b"Permission denied", 2, 0.0))
+    assert replace(live, outcome=trace(cluster.session, live.line)[0]).grade == "unknown"
