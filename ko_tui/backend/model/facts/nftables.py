@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
+from contextlib import suppress
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.node_containers import node_containers
@@ -19,6 +20,7 @@ from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 
 KUBE_PROXY = "kube-proxy"  # the name of its table, and the label of its pods
+_NOT_FOUND = 127  # the exit status with which a snapshot saves a missing program
 _TIMEOUT = 30.0  # seconds; nft takes about 5 for 5,000 Services
 
 
@@ -30,10 +32,11 @@ def nft_listing(cluster: Cluster, node: str, netns: str, table: str) -> str:
     for pod in _pods_with_access(cluster, node, netns):
         if pod in without_nft:
             continue
-        try:
-            return require_success(cluster.run(pod, argv, timeout=_TIMEOUT)).stdout
-        except ProgramStartError:
-            without_nft.add(pod)
+        with suppress(ProgramStartError):
+            run = cluster.run(pod, argv, timeout=_TIMEOUT)
+            if run.exit_code != _NOT_FOUND:
+                return require_success(run).stdout
+        without_nft.add(pod)
     reason = tr("No pod with access to the nftables table {table} has nft.", table=table)
     command = shlex.join(word for word in argv if word != "-j")
     advice = tr("List it on {node}: {command}", node=node, command=command)
