@@ -28,6 +28,7 @@ from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.integration.screens.conftest import Driven
 from tests.lab.command_line import CommandLine
+from tests.support.faults import making
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import run, until
 from tests.support.lab.running import RunningLab
@@ -502,3 +503,21 @@ def test_ctrl_c_ends_it_with_what_was_counted(running_lab: RunningLab, line: Com
             assert (process.returncode, out) == (130, ""), err
         else:
             assert process.returncode in (0, 3) and "default/client" in out, err
+
+
+BY_SERVICE = "default/server svc/default/web tcp 80"
+DIRECTLY = "default/server default/web-1 tcp 8080"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("followed", "other"), [(BY_SERVICE, DIRECTLY), (DIRECTLY, BY_SERVICE)])
+def test_another_way_to_the_same_server_is_not_counted(
+    running_lab: RunningLab, session: Cluster, followed: str, other: str
+) -> None:
+    trace = trace_request(session, parse_line(followed))
+    with making.sending(running_lab, making.Fault("", other)):
+        (idle,) = follow(session, trace, seconds=3)
+        with making.sending(running_lab, making.Fault("", followed)):
+            busy = follow(session, trace, seconds=5)
+    assert not any(idle.requests) and not any(idle.replies)
+    assert all(path.sent and path.loss is None for path in busy), text(busy)

@@ -18,6 +18,7 @@ from ko_tui.cli.entry import main
 from tests.lab.command_line import CommandLine
 from tests.lab.ko.test_tcpdump import capture
 from tests.support.captures import WEB0
+from tests.support.faults.making import Fault, found, sending
 from tests.support.lab.image import NODE_AGENT
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER, WORKER2
@@ -88,3 +89,18 @@ def test_a_snapshot_replays_what_either_container_has_read(
     line.capsys.readouterr()
     assert main(["--snapshot", file, "trace", *ENDS, "--json"]) == 0
     assert json.loads(line.capsys.readouterr().out)["outcome"] == "delivered"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("node", [WORKER, WORKER2])
+def test_follow_counts_on_the_one_node_that_can_capture(running_lab: RunningLab, node: str) -> None:
+    ping = Fault("", "default/client default/web-0 icmp")
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+    with (
+        upgraded(running_lab, agents=[node]),
+        sending(running_lab, ping),
+        closing(open_session(options)) as cluster,
+    ):
+        (path,), text = found(cluster, ping)
+    assert path.sent and path.loss is None, text
+    assert set(path.unwatched) == {WORKER, WORKER2} - {node}

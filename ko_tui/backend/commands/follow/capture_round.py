@@ -117,7 +117,7 @@ class CaptureRound:
         self._end = time.monotonic()
         grace_seconds = LATE_SECONDS * (4 if self.rate else 1) + delay
         self._wait(lambda: not any(map(has_unmatched_packets, self._paths)), grace_seconds)
-        reached_limit = any(tap.node not in self._nodes.unwatched for tap in recorder.ended.copy())
+        reached_limit = self._has_reached_limit()
         if any(has_unmatched_packets(path) or not path.replies[0] for path in self._paths):
             recorder.flush(pool)
             self._wait_for_all_taps(recorder.ended)
@@ -137,7 +137,14 @@ class CaptureRound:
     def _wait_for_traffic(self) -> None:
         nodes = plural(len(self._nodes.interfaces), "1 node", "{count} nodes")
         self._options.on_text(tr("watching {nodes} for {seconds:g} s", nodes=nodes, seconds=self._seconds))
-        self._wait(lambda: bool(self._recorder.ended) or self._has_seen_enough(), self._seconds)
+        self._wait(lambda: self._cannot_continue() or self._has_seen_enough(), self._seconds)
+
+    def _cannot_continue(self) -> bool:
+        """Return whether a capture is full, or all have ended. One that has failed does not stop the others."""
+        return self._has_reached_limit() or self._recorder.ended.issuperset(self._nodes.taps)
+
+    def _has_reached_limit(self) -> bool:
+        return any(tap.node not in self._nodes.unwatched for tap in self._recorder.ended.copy())
 
     def _has_seen_enough(self) -> bool:
         elapsed = time.monotonic() - self._start
@@ -196,7 +203,12 @@ class CaptureRound:
         packets = self._recorder.packets_between(self._start, end)
         if self._probe.count:  # the source's kernel resets the connections that it did not open
             packets = [packet for packet in packets if packet.tcp_flags != RST]
-        points = {node: interfaces.points for node, interfaces in self._nodes.interfaces.items()}
+        failed = set(self._nodes.unwatched) - {packet.node for packet in packets}
+        points = {
+            node: interfaces.points
+            for node, interfaces in self._nodes.interfaces.items()
+            if node not in failed
+        }
         for path in self._paths:
             count_packets(path, packets, points, include_unassigned=path is self._paths[0])
 

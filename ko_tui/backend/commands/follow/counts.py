@@ -97,6 +97,17 @@ class _ConnectionFilter:
             for _, packet in located
             if packet.id in (self._at_source or ()) and packet.target in self._targets
         }
+        self._other_clients = self._clients_of_other_addresses(path)
+
+    def _clients_of_other_addresses(self, path: PathCapture) -> set[_Client]:
+        """Return the sockets of a pod that reach the same server another way: directly, or by another Service."""
+        if self._at_source is None or path.points[0].kind != "pod":
+            return set()
+        requests = [packet for _, packet in self._located if self._is_request(packet) and all(packet.ports)]
+        dialled = {self._traced.ip_dst} if path.is_load_balanced else self._targets
+        own_ids = {packet.id for packet in requests if packet.target in dialled} & self._at_source
+        own = {_client_of(packet, is_reply=False) for packet in requests if packet.id in own_ids}
+        return {_client_of(packet, is_reply=False) for packet in requests} - own
 
     def packets(self) -> Iterator[tuple[CapturePoint, ObservedPacket, bool]]:
         """Yield each packet of the connection with its point, and whether it is a reply."""
@@ -143,8 +154,10 @@ class _ConnectionFilter:
         return bool(Segment.of(packet).length and data.carrying(packet.id[1]))
 
     def _is_of_client(self, packet: ObservedPacket, is_reply: bool) -> bool:
-        """Return False for a packet of another pod that connects to the same address."""
+        """Return False for a packet of another pod, or of a connection to another address of the server."""
         client = _client_of(packet, is_reply=is_reply)
+        if client in self._other_clients:
+            return False
         return client[0] in self._sources or self._at_source is None or client in self._clients
 
 

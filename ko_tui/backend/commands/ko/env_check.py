@@ -106,7 +106,7 @@ def _cni_configuration(listing: CommandRun, node: str) -> Finding:
     if not listing.stdout.strip():
         return result(
             Severity.SKIPPED,
-            evidence=tr("not checked: not mounted in Kube-OVN 1.13 and later"),
+            evidence=tr("not mounted in Kube-OVN 1.13 and later"),
             next_step=tr("On the node, run: ls /etc/cni/net.d"),
         )
     others = [
