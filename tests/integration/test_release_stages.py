@@ -22,7 +22,7 @@ def test_a_failed_stage_hides_no_other(tmp_path: Path) -> None:
     failed = run_stages(tmp_path, "echo FAILED tests/a.py; exit 1")
     stages = len(list(tmp_path.glob("logs/*.log")))
     assert failed.returncode == 1
-    assert failed.stdout.partition("Failures:")[2].count("FAILED tests/a.py") == stages == 6
+    assert failed.stdout.partition("Failures:")[2].count("FAILED tests/a.py") == stages == 7
 
 
 def test_only_the_failures_of_this_run_count(tmp_path: Path) -> None:

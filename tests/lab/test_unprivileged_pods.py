@@ -16,8 +16,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import NODES
 from ko_tui.cli.entry import main
 from tests.lab.command_line import CommandLine
-from tests.lab.ko.test_tcpdump import capture
-from tests.support.captures import WEB0
+from tests.support.captures import WEB0, capture
 from tests.support.faults.making import Fault, found, sending
 from tests.support.lab.image import NODE_AGENT
 from tests.support.lab.running import RunningLab

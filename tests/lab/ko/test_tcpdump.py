@@ -4,34 +4,16 @@ from __future__ import annotations
 
 import re
 import signal
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
-from tests.lab.command_line import CommandLine, Process
-from tests.support.captures import CAPTURE_COMMAND, CLIENT, SERVER, WEB0, remote
+from tests.lab.command_line import CommandLine
+from tests.support.captures import CAPTURE_COMMAND, CLIENT, SERVER, WEB0, capture, remote
 from tests.support.lab.places import run, until
 from tests.support.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
-
-
-@contextmanager
-def capture(lab: RunningLab, line: CommandLine, *words: str, places: int = 1) -> Iterator[Process]:
-    """A capture that listens in ``places``, by its own word."""
-    process = line.start(lab, "tcpdump", *words)
-    assert process.stderr is not None
-    try:
-        listening = 0
-        while listening < places and (said := process.stderr.readline()):
-            listening += said.endswith(": listening.\n")
-        yield process
-    finally:
-        if process.poll() is None:
-            process.kill()
-        process.communicate()
 
 
 def moments(out: str) -> list[str]:

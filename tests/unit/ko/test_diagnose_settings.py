@@ -27,7 +27,9 @@ def two_warnings_per_node(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def check(earlier: Sequence[Finding] = (), mode: str = "read-only", unresponsive: str = "") -> list[Finding]:
-    cluster: Any = SimpleNamespace(live=True, options=SimpleNamespace(mode=mode), cni=str)
+    cluster: Any = SimpleNamespace(
+        live=True, options=SimpleNamespace(mode=mode), node_container=lambda node, _: node
+    )
     silent = UnresponsiveNodes()
     silent.add(unresponsive, "timed out")
     return run_groups(node_settings.settings_groups(cluster, NODES, earlier, silent, None), list, None)[0]

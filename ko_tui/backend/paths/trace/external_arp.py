@@ -17,7 +17,6 @@ from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.backend.paths.diagnosis.model import NextStep
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.crashed_checks import trace_check
@@ -110,6 +109,8 @@ def _is_answered(resolution: Resolution, owners: Sequence[str]) -> bool:
 
 
 def _finding(cluster: Cluster, address: str, option: str) -> Finding:
+    from ko_tui.backend.network.difference import nbctl_command  # loads the comparisons
+
     title = tr(
         "OVN does not deliver {protocol} requests for {address} from the physical network. The connection "
         "works only while the router there has its MAC address cached.",
