@@ -79,6 +79,7 @@ _UNSUPPORTED = {
     "--source-node": N_("ko-tui nb restore uses the most recent member, or a backup file."),
     "--skip-kube-proxy": N_("Set WITHOUT_KUBE_PROXY=true instead."),
 }
+_GROUPS = ("db", "acl", "exec")  # first words that are not commands themselves
 _HELP = {"-h", "--help"}
 
 
@@ -106,6 +107,17 @@ def expand_alias(args: Sequence[str]) -> list[str]:
             tr("Put the arguments of the tool after --."),
         )
     return [*options, *command, *translated, *args[end + 1 :]]
+
+
+def group_help(args: Sequence[str]) -> str:
+    """Return the aliases of a group with their commands, for a line such as ``db --help``; otherwise ""."""
+    words = [word for word in without_options(args, COMMON_OPTIONS) if word not in _HELP]
+    if not (words and words[0] in _GROUPS and _HELP.intersection(args)):
+        return ""
+    prefix = " ".join(words) + " "
+    return "\n".join(
+        f"{name:16}ko-tui {alias.command}" for name, alias in ALIASES.items() if name.startswith(prefix)
+    )
 
 
 def _is_for_pod(words: Sequence[str]) -> bool:

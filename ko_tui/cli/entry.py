@@ -19,7 +19,7 @@ from ko_tui.cli.messages import detail, note, report
 from ko_tui.errors import KoError, UsageError
 from ko_tui.global_options import default_args, find_command, peek_option
 from ko_tui.i18n import pick_language, set_language, tr
-from ko_tui.plugin_aliases import expand_alias
+from ko_tui.plugin_aliases import expand_alias, group_help
 from ko_tui.queries import QUERIES
 
 _DISK_FULL = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
@@ -53,6 +53,13 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _dispatch(args: list[str]) -> int:
     if args[:1] == ["__complete"] or "_ARGCOMPLETE" in os.environ:
         return _complete(args)
+    if aliases := group_help(args):
+        print(
+            tr("These aliases run the commands beside them. Add --help to one for details."),
+            aliases,
+            sep="\n",
+        )
+        return 0
     args = expand_alias(args)
     position = find_command(args)
     if position is None:

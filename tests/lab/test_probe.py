@@ -209,11 +209,22 @@ def test_openflow_is_read_on_both_nodes_of_an_underlay(lab: RunningLab) -> None:
 
 def test_address_that_ovn_does_not_list_can_be_probed(lab: RunningLab) -> None:
     target = "10.16.0.201 tcp 7070"
+    assert trace(lab, target)["outcome"] == "not_checked"
     assert trace(lab, f"{target} --probe")["outcome"] == "fails"
+    assert trace(lab, target)["outcome"] == "fails"  # the client's ARP request got no reply
     at(lab, "nb: lsp-set-port-security multi-peer.default")
     with changed(lab, "default/multi-peer: ip addr add 10.16.0.201/16 dev eth0", ""):
         assert trace(lab, f"{target} --probe")["outcome"] == "delivered"
         assert trace(lab, target)["outcome"] == "not_checked"
+
+
+def test_second_address_of_a_pod_behind_a_router_needs_the_probe(lab: RunningLab) -> None:
+    target, source = "10.16.0.202 icmp", f"node/{NODE}"
+    at(lab, "nb: lsp-set-port-security multi-peer.default")
+    with changed(lab, "default/multi-peer: ip addr add 10.16.0.202/16 dev eth0", ""):
+        assert trace(lab, target, source)["outcome"] == "not_checked"
+        assert trace(lab, f"{target} --probe", source)["outcome"] == "delivered"
+    assert trace(lab, "10.16.0.203 tcp 7070 --probe", source)["outcome"] == "fails"
 
 
 @pytest.mark.parametrize("address", ["172.18.0.3", "100.64.0.3"])

@@ -80,3 +80,9 @@ def test_other_words_are_refused(line: str) -> None:
 def test_the_guard_refuses_a_write(alias: str, own: str, capsys: pytest.CaptureFixture[str]) -> None:
     first, second = ((main(["--demo", *line.split()]), capsys.readouterr()) for line in (alias, own))
     assert first == second and first[0]
+
+
+@pytest.mark.parametrize(("line", "alias"), [("db nb --help", "db nb kick"), ("help exec", "exec vsctl")])
+def test_help_lists_the_aliases_of_a_group(line: str, alias: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(line.split()) == 0
+    assert alias in capsys.readouterr().out

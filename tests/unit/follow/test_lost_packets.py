@@ -422,6 +422,15 @@ def test_a_node_that_was_not_watched_lost_nothing(session: Cluster) -> None:
     assert doubt is not None and doubt.key == "follow.target_not_watched"
 
 
+def test_replies_are_not_known_to_arrive_if_the_source_was_not_watched(session: Cluster) -> None:
+    followed = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
+    followed.unwatched = {"a": "No exec there."}
+    followed.requests = [{}, {}, {(1, 1): 84}, {(1, 1): 84}]
+    followed.replies = [{}, {}, {(2, 1): 84}, {(2, 1): 84}]
+    doubt = find_doubt(followed)
+    assert doubt is not None and doubt.key == "follow.source_not_watched"
+
+
 @pytest.mark.parametrize(("replies", "key"), [(30, None), (3, "follow.entry_not_watched")])
 def test_replies_that_return_by_another_node(session: Cluster, replies: int, key: str | None) -> None:
     followed = way(session, "default/client 203.0.113.1 udp 53", CLIENT, CapturePoint("outside", "a", ""))

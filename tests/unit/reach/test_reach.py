@@ -287,3 +287,9 @@ def test_sources_with_the_same_ending_share_a_trace(
         results = reached(model, packet)
     in_subnet = [result.source for result in results.values() if result.source.switch == "ovn-default"]
     assert sum(call.args[1] in in_subnet for call in trace.call_args_list) <= len(in_subnet) / 2
+
+
+@pytest.mark.parametrize("address", ["10.16.0.200", "fd00:10:16::c8"])
+@pytest.mark.parametrize("line", ["trace default/client {} tcp 80", "reach {} tcp 80 --from default/client"])
+def test_an_address_that_a_pod_may_have_added_is_not_checked(line: str, address: str) -> None:
+    assert main(["--demo", *line.format(address).split()]) == 3

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.access.source import NODES, Cancel, ExecResult
+from ko_tui.backend.access.source import NODES, Cancel, ExecResult, NotInSnapshotError
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.cli.entry import main
@@ -68,3 +68,14 @@ def test_a_local_service_gets_no_verdict_if_ipvs_cannot_be_read() -> None:
     for node in cluster.session.objects(NODES):
         cluster.edit_output(node.name, "ipvsadm", lambda _: ExecResult(b"", b"Permission denied", 2, 0.0))
     assert replace(live, outcome=trace(cluster.session, live.line)[0]).grade == "unknown"
+
+
+@pytest.mark.slow
+def test_a_local_service_gets_no_verdict_if_ipvs_was_not_saved() -> None:
+    def unsaved(_: str) -> str:
+        raise NotInSnapshotError("ipvsadm was not saved.")
+
+    path, live = CASES["ipv4-ipvs-ipv4-outside-local-to-centralized-subnet"]
+    cluster = ChangedCluster(str(path))
+    cluster.edit_output("node0", "ipvsadm", unsaved)
+    assert trace(cluster.session, live.line)[0] == "not_checked"

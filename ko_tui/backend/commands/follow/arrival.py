@@ -52,7 +52,12 @@ def find_doubt(path: PathCapture) -> Finding | None:
         facts = {"target": target, "count": len(sent) - len(missing), "sent": len(sent)}
         title = tr(_partly_seen_text(bool(is_reply), len(missing) < len(sent)), **facts)
         return Finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
-    return path.doubt or _check_unwatched_target(path, target) or _check_unwatched_entry(path, target)
+    return (
+        path.doubt
+        or _check_unwatched_target(path, target)
+        or _check_unwatched_source(path, target)
+        or _check_unwatched_entry(path, target)
+    )
 
 
 def _partly_seen_text(is_reply: bool, has_seen_any: bool) -> str:
@@ -87,3 +92,11 @@ def _check_unwatched_target(path: PathCapture, target: str) -> Finding | None:
         return None
     title = tr("Packets to {target} are sent, but their arrival could not be watched.", target=target)
     return Finding(Severity.UNKNOWN, "follow.target_not_watched", title, facts={"target": target})
+
+
+def _check_unwatched_source(path: PathCapture, target: str) -> Finding | None:
+    """Return a doubt if the first point was not watched: more may have been sent, and the replies may be lost."""
+    if not path.sent or path.watched[0] == 0:
+        return None
+    title = tr("Packets reach {target}, but their source could not be watched.", target=target)
+    return Finding(Severity.UNKNOWN, "follow.source_not_watched", title, facts={"target": target})

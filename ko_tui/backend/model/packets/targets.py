@@ -72,7 +72,7 @@ def _default_target(cluster: Cluster, endpoint: Endpoint) -> CaptureTarget:
             tr("Only running pods, VMs and nodes can be captured."),
         )
     if _uses_node_network(endpoint):
-        description = tr("{key} uses the network of node {node}.", key=endpoint.key, node=endpoint.node)
+        description = tr("all interfaces of node {node}.", node=endpoint.node)
         return CaptureTarget(endpoint.node, "any", "", description)
     row = _ovs_interface(cluster, endpoint)
     name = str(row["name"])

@@ -28,6 +28,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError, ProgramStartError
 from ko_tui.backend.model.facts.iptables import read_iptables
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.shared_facts import object_fact, pod_fact
 from ko_tui.backend.model.unread import UnreadError, read_or
@@ -68,7 +69,7 @@ class GatewayPass(Struct, frozen=True):
     is_read: bool = False
     is_unsaved: bool = False
     missing_address: str = ""
-    backend_problem: str = ""
+    backend_problem: Finding | None = None
 
     @property
     def name(self) -> str:

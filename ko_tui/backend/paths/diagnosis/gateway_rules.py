@@ -166,8 +166,10 @@ def _no_snat_rule(gateway: GatewayPass) -> Finding:
 def _no_backend(gateway: GatewayPass) -> Finding | None:
     if gateway.dnat is None or not gateway.backend_problem:
         return None
-    title = join(" ", (describe_dnat(gateway, gateway.dnat), gateway.backend_problem))
-    return _dropped("gateway_no_backend", gateway, title, "")
+    title = join(" ", (describe_dnat(gateway, gateway.dnat), gateway.backend_problem.title))
+    if gateway.backend_problem.verdict is Verdict.UNKNOWN:
+        return replace(gateway.backend_problem, title=title)
+    return _dropped(gateway.backend_problem.key, gateway, title, "")
 
 
 def _dropped(key: str, gateway: GatewayPass, title: str, advice: str) -> Finding:

@@ -23,11 +23,12 @@ from ko_tui.backend.paths.diagnosis.endpoint_rules import (
 )
 from ko_tui.backend.paths.diagnosis.exit_rules import is_up_to_nat_outgoing, leaves_ovn
 from ko_tui.backend.paths.diagnosis.kernel_rules import may_leave_by_other_nic
+from ko_tui.backend.paths.diagnosis.second_address import SECOND_ADDRESS, may_be_second_address
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_rows import invalid_reroute, unused_policy, unused_route
 from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.verdict import Verdict
 
@@ -94,9 +95,12 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
     if not port:
         return None
     title = tr("No port has {target}, the next hop behind router port {port}.", target=hop, port=port)
-    loss = verdict_finding(
-        "unowned_address", Verdict.DROPPED, title, text_for("next.unowned_address", target=hop)
-    )
+    advice = text_for("next.unowned_address", target=hop)
+    if may_be_second_address(model.cluster, trace.destination, hop):
+        return verdict_finding(
+            "unowned_address", Verdict.UNKNOWN, join(" ", (title, tr(SECOND_ADDRESS))), advice
+        )
+    loss = verdict_finding("unowned_address", Verdict.DROPPED, title, advice)
     if hop != trace.last_hop:  # it is the destination itself
         return loss
     from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner

@@ -32,7 +32,7 @@ from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.address_resolution import may_filter_arp
 from ko_tui.backend.paths.trace.connection_check import ConnectionCheck, for_any_source
 from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan, TraceResult
-from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError, WrongGatewayError
+from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, WrongGatewayError
 from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import NoSenderPortError
@@ -152,16 +152,13 @@ class DestinationTracer:
             return Reach.undecided(source, "", self._lookup_failures[location])
         try:
             return self._plan(source)
-        except ProbeNotAllowedError as error:
-            return Reach.undecided(source, error.reason, error.what)
+        except NoDestinationMacError as error:
+            result = Reach.blocked if error.verdict is Verdict.DROPPED else Reach.undecided
+            return result(source, error.reason, error.what)
         except (ComponentNotFoundError, PodUnreachableError, ExecTimeoutError) as error:
             self._lookup_failures[location] = error.what
             return Reach.undecided(source, "", error.what)
-        except (
-            NoDestinationMacError,
-            NotTraceableError,
-            UsageError,
-        ) as error:  # another IP family or another network
+        except (NotTraceableError, UsageError) as error:  # another IP family or another network
             return Reach.blocked(source, error.reason, error.what)
 
     def _plan(self, source: Endpoint) -> TracePlan:

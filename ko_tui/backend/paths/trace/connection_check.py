@@ -122,7 +122,8 @@ class ConnectionCheck:
         try:
             result = self._to_backend(first, backend)
         except NoDestinationMacError as error:  # a proxy has chosen an address that no port has
-            return BackendCheck(verdict_finding(error.reason, Verdict.DROPPED, error.what))
+            unsent = verdict_finding(error.reason, error.verdict, error.what)
+            return BackendCheck(unsent, is_open=error.verdict is Verdict.UNKNOWN)
         problem = self.find_problem(result)
         diagnosis = result.diagnosis
         if not diagnosis.is_by_flows and diagnosis.verdict in (Verdict.LEFT, Verdict.UNKNOWN):
@@ -143,7 +144,7 @@ class ConnectionCheck:
             try:
                 plan = plan_reply(self._cluster, request, result.plan.source, self._known)
             except NoDestinationMacError as error:  # no pod has the address of the DNAT rule
-                return verdict_finding("gateway_no_backend", Verdict.DROPPED, error.what)
+                return verdict_finding("gateway_no_backend", error.verdict, error.what)
             if problem := self._why_not_delivered(self.simulate(plan)):
                 return problem
         return None

@@ -33,7 +33,7 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.names.lookup import NotTraceableError, owner_of_address
-from ko_tui.backend.model.unread import read_if_available
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_address, read_nat_rules
 from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
 from ko_tui.backend.network.services.endpoints import service_slices
@@ -41,7 +41,12 @@ from ko_tui.backend.network.services.load_balancer_pods import is_served_by_pod,
 from ko_tui.backend.paths.diagnosis.gateway_rules import missing_address_advice, missing_rule_advice
 from ko_tui.backend.paths.trace.load_balancer_pod import translated_target
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.sender_port import LostAtGatewayError, NoLocalEndpointError, no_common_family
+from ko_tui.backend.paths.trace.sender_port import (
+    LostAtGatewayError,
+    NoLocalEndpointError,
+    UnknownProxyModeError,
+    no_common_family,
+)
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.addresses import in_family, in_networks, split_list
 from ko_tui.ovn.linux.netfilter import translating_rule
@@ -400,7 +405,10 @@ class _EntranceSearch:
         from ko_tui.backend.model.facts.stack import Stack  # loads many parsers
 
         stack = Stack(current_model(self.cluster), node, "", self.family)
-        servers = read_if_available(None, stack.virtual_servers) or {}
+        try:
+            servers = stack.virtual_servers()
+        except UnreadError as error:
+            raise _unknown_proxy_mode(node, error) from None
         return any(servers.get((port.protocol.lower(), with_port(ip, port.node_port))) for ip in self.targets)
 
     def _dialled(self, service: Service, port: ServicePort, node_address: str) -> str:
@@ -427,6 +435,18 @@ class _EntranceSearch:
                     yield Entrance(
                         replace(node, ips=self.client.ips), address, why, port=port.port, dialled=dialled
                     )
+
+
+def _unknown_proxy_mode(node: str, error: UnreadError) -> UnknownProxyModeError:
+    return UnknownProxyModeError(
+        tr(
+            "{node} has no endpoint of this Service, and externalTrafficPolicy is Local. It drops the packet "
+            "unless kube-proxy uses IPVS, which was not read. {why}",
+            node=node,
+            why=error.what,
+        ),
+        tr("Send it to a node with an endpoint, or set externalTrafficPolicy to Cluster."),
+    )
 
 
 def _node_with_local_endpoint(

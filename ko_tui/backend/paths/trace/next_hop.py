@@ -35,12 +35,14 @@ from ko_tui.backend.model.names.lookup import owner_of_address
 from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.diagnosis.node_rules import check_physical_network
+from ko_tui.backend.paths.diagnosis.second_address import SECOND_ADDRESS, may_be_second_address
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import ClusterError
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 _MAC = regex(r"(?:[0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}")
@@ -52,6 +54,10 @@ class NoDestinationMacError(ClusterError):
     title = N_("The destination MAC address is not known")
     exit_code = 1
     reason = "no_mac"
+
+    @property
+    def verdict(self) -> Verdict:
+        return Verdict.DROPPED if self.exit_code == 1 else Verdict.UNKNOWN
 
 
 class PhysicalMacError(NoDestinationMacError):
@@ -68,6 +74,7 @@ class UnlistedAddressError(NoDestinationMacError):
     """OVN does not list the address, but a pod or a machine may reply to ARP or ND for it."""
 
     exit_code = 3
+    reason = "unowned_address"
 
 
 class WrongGatewayError(NoDestinationMacError):
@@ -173,7 +180,8 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, destination: Endpoint, ad
         return _chosen(mac, tr("OVN has learned it for {address} (MAC_Binding).", address=address))
     if _has_vlan_tag(source):
         return _probe(cluster, source, address)
-    if _has_open_port(bindings, source) or read_or(False, _is_resolved, cluster, source, address):
+    is_resolved = read_or(None, _is_resolved, cluster, source, address)
+    if _has_open_port(bindings, source) or is_resolved:
         raise UnlistedAddressError(
             tr(
                 "OVN has no port with {address}, but a host on subnet {switch} may have it.",
@@ -182,7 +190,11 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, destination: Endpoint, ad
             ),
             tr("Try it for real with --probe."),
         )
-    raise _unowned_address(cluster, source, destination, address)
+    error = _unowned_address(cluster, source, destination, address)
+    if is_resolved is None and may_be_second_address(cluster, destination, address):
+        advice = join(" ", (tr("Try it for real with --probe."), error.next_step))
+        raise UnlistedAddressError(join(" ", (error.what, tr(SECOND_ADDRESS))), advice)
+    raise error
 
 
 def _unowned_address(
@@ -222,15 +234,18 @@ def _has_open_port(bindings: PortBindings, source: Endpoint) -> bool:
     return any(own and port.any_address and port.datapath == own.datapath for port in bindings.ports.values())
 
 
-def _is_resolved(cluster: Cluster, source: Endpoint, address: str) -> bool:
-    """Return whether the kernel of a pod has a MAC address for a neighbour. Raises UnreadError."""
+def _is_resolved(cluster: Cluster, source: Endpoint, address: str) -> bool | None:
+    """Return whether a pod got a reply to ARP or ND; None if it has no such entry. Raises UnreadError."""
     if not cluster.live:
-        return False
+        return None
     from ko_tui.backend.model.facts.stack import Stack  # loads many parsers
 
     model = current_model(cluster)
     stack = Stack(model, source.node, pod_netns(model, source), ipaddress.ip_address(address).version)
-    return any(stack.neighbour(address, link.name).mac for link in stack.links())
+    entries = [stack.neighbour(address, link.name) for link in stack.links()]
+    if any(entry.mac for entry in entries):
+        return True
+    return False if any(entry.is_unreachable for entry in entries) else None
 
 
 def _port_with(bindings: PortBindings, source: Endpoint, address: str) -> PortBinding | None:

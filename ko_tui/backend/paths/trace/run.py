@@ -14,6 +14,7 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.diagnosis.bindings import place_on_nodes
 from ko_tui.backend.paths.diagnosis.details import diagnose_in_detail
 from ko_tui.backend.paths.diagnosis.gateway_rules import describe_dnat
@@ -77,7 +78,8 @@ def _plan_behind_gateway(cluster: Cluster, result: TraceResult) -> tuple[TraceRe
     try:
         plan = plan_between(cluster, replace(request, src_ip=""), sender, backend)
     except NoDestinationMacError as error:
-        return result.with_observations(gateway=replace(gateway, backend_problem=error.what)), None
+        problem = verdict_finding("gateway_no_backend", error.verdict, error.what)
+        return result.with_observations(gateway=replace(gateway, backend_problem=problem)), None
     entrance = FieldReason(N_("way in"), sender.lsp, describe_dnat(gateway, gateway.dnat))
     return result, replace(plan, reasons=(entrance, *plan.reasons))
 

@@ -31,6 +31,13 @@ class NoLocalEndpointError(NotTraceableError):
     exit_code = 1
 
 
+class UnknownProxyModeError(NoLocalEndpointError):
+    """The node has no endpoint, and it was not read whether IPVS forwards the packet to another node."""
+
+    title = N_("Cannot be checked")
+    exit_code = 3
+
+
 class LostAtGatewayError(NotTraceableError):
     """A NAT gateway or an lb-svc pod has no address or no rule for a packet from outside."""
 
