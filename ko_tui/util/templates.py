@@ -29,7 +29,7 @@ def fill(template: str, values: Mapping[str, object]) -> str:
         text += literal[1:] if literal[:1] == " " and _omits_space(text[-1:], literal[1:2]) else literal
         if name is not None:
             value = _format(values[name], format_spec, conversion)
-            if literal[-1:] == " " and _omits_space(text[-2:-1], value[:1]):
+            if literal[-1:] == text[-1:] == " " and _omits_space(text[-2:-1], value[:1]):
                 text = text[:-1]
             text += value
     return text

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from tests.support.recorded_objects import object_findings
 from tests.support.recordings import RELEASES, State, load_recordings
@@ -23,6 +25,7 @@ BROKEN = """
 """
 
 
+@pytest.mark.timeout(900)  # checks every state of four releases
 def test_only_broken_cases_of_the_recordings_have_findings() -> None:
     def has_problem(state: State) -> bool:
         return any(finding.key != NoEndpoints.key for finding in object_findings(state.objects.values()))

@@ -9,6 +9,7 @@ import pytest
 
 from ko_tui.backend.model.names.syntax import join_kinds
 from ko_tui.cli.entry import main
+from ko_tui.i18n import join
 
 _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
 
@@ -25,7 +26,6 @@ _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
         ("why -n prod pod api", "reach prod/api-6b9f7", "Set by"),
         ("why svc/empty -o yaml", "selector: tier=front-end", "key: unread"),
         ("reach prod/db-0 5432 -n default", "--from '~^default/'", "--from '~^prod/'"),
-        ("trace client 10.16.0.99:80", "whois 10.16.0.99", "MAC"),
         ("trace client svc/sticky:80", "times out", "retransmission"),
         ("whois netpol -n prod", "allows: TCP 80", "rules:"),
         ("pods kube-ovn-worker2", "node/kube-ovn-worker2", "node//"),
@@ -99,3 +99,14 @@ def test_diagnose_counts_the_blocks_that_it_shows(capsys: pytest.CaptureFixture[
 def test_usage_error(line: str, present: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", *line.split()]) == 2
     assert present in capsys.readouterr().err
+
+
+def test_an_address_without_a_port_leads_to_whois(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", "trace", "client", "10.16.0.99:80"]) == 3
+    answer = capsys.readouterr().out
+    assert "whois 10.16.0.99" in answer
+    assert "MAC" not in answer
+
+
+def test_joined_chinese_sentences_keep_their_full_stops() -> None:
+    assert join(" ", ("已丢弃。", "未检查。")) == "已丢弃。未检查。"

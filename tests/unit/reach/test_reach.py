@@ -259,8 +259,8 @@ def test_a_trace_has_the_key_of_a_lost_reply(capsys: pytest.CaptureFixture[str])
 
 
 def test_a_trace_without_a_packet_has_a_key_too(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "trace", "default/client", "10.16.0.99", "tcp", "80", "--json"]) == 1
-    assert json.loads(capsys.readouterr().out)["reason"] == "no_mac"
+    assert main([ON_MODEL, "trace", "default/client", "10.16.0.99", "tcp", "80", "--json"]) == 3
+    assert json.loads(capsys.readouterr().out)["reason"] == "unowned_address"
 
 
 def test_one_reason_is_one_sentence_for_all(model: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
@@ -290,6 +290,13 @@ def test_sources_with_the_same_ending_share_a_trace(
 
 
 @pytest.mark.parametrize("address", ["10.16.0.200", "fd00:10:16::c8"])
-@pytest.mark.parametrize("line", ["trace default/client {} tcp 80", "reach {} tcp 80 --from default/client"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "trace default/client {} tcp 80",
+        "reach {} tcp 80 --from default/client",
+        "when default/client {} tcp 80",
+    ],
+)
 def test_an_address_that_a_pod_may_have_added_is_not_checked(line: str, address: str) -> None:
     assert main(["--demo", *line.format(address).split()]) == 3

@@ -79,3 +79,10 @@ def test_a_local_service_gets_no_verdict_if_ipvs_was_not_saved() -> None:
     cluster = ChangedCluster(str(path))
     cluster.edit_output("node0", "ipvsadm", unsaved)
     assert trace(cluster.session, live.line)[0] == "not_checked"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["when", "trace --ovn-only"])
+def test_ovn_alone_does_not_decide_a_local_service_with_ipvs(command: str) -> None:
+    path, live = CASES["ipv4-ipvs-ipv4-outside-local-to-centralized-subnet"]
+    assert main([f"--snapshot={path}", *command.split(), *live.line.split()]) == 3

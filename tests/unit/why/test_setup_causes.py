@@ -231,7 +231,8 @@ def test_a_vip_has_the_address_of_a_running_pod(model: ChangedCluster) -> None:
 
 
 def test_a_second_name_server_makes_the_loss_partial(model: ChangedCluster) -> None:
-    spec = {"dnsPolicy": "None", "dnsConfig": {"nameservers": ["10.16.0.222", "10.96.0.10"]}}
+    without_endpoints = "10.96.0.102"
+    spec = {"dnsPolicy": "None", "dnsConfig": {"nameservers": [without_endpoints, "10.96.0.10"]}}
     model.patch_object("Pod", "default/server", spec=spec)
     assert findings(model, "default/server")["connection.dns"].severity == "warning"
 

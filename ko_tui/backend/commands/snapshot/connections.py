@@ -17,13 +17,13 @@ from ko_tui.backend.commands.trace.name_lookup import lookup_request
 from ko_tui.backend.commands.trace.probe import with_counted_probe
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.paths.connection.verdict import MAX_ENDPOINTS, can_read_path, with_whole_connection
+from ko_tui.backend.paths.connection.verdict import MAX_ENDPOINTS, can_read_path, with_reply_and_kernels
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.recorded import connection_key
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.service import with_endpoint
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path, with_return_path
+from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
@@ -79,6 +79,6 @@ def _record(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> Recorded
 
 
 def _read_path(cluster: Cluster, traced: TraceResult, cancel: Cancel) -> TraceResult:
-    result = with_whole_connection(cluster, with_return_path(cluster, traced, cancel=cancel))
+    result = with_reply_and_kernels(cluster, traced, cancel)
     read_or(None, trace_datapath, cluster, result, cancel=cancel)
     return result

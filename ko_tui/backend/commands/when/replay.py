@@ -131,7 +131,8 @@ def trace_on_state(
             names.add(
                 f"{plan.source.vpc}-{plan.source.switch}"
             )  # the router port, which may be what is wrong
-            return PastTrace(False if error.reason else None, error.what, None, Footprint(_encoded(names)))
+            is_lost = error.reason and not error.may_arrive
+            return PastTrace(False if is_lost else None, error.what, None, Footprint(_encoded(names)))
     text = result.whole.headline
     if return_path is not None:
         traces.append(return_path.result)

@@ -8,7 +8,7 @@ from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.recorded import checked_replay, recorded_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.whole import trace_whole_path, with_return_path
+from ko_tui.backend.paths.trace.whole import trace_whole_path
 
 
 def recorded_failure(cluster: Cluster, request: TraceRequest) -> TraceResult | None:
@@ -17,7 +17,7 @@ def recorded_failure(cluster: Cluster, request: TraceRequest) -> TraceResult | N
     recording = recorded_connection(cluster, plan) if plan else None
     if not (plan and recording and recording.has_failed):
         return None
-    from ko_tui.backend.paths.connection.verdict import with_whole_connection  # loads many parsers
+    from ko_tui.backend.paths.connection.verdict import with_reply_and_kernels  # loads many parsers
 
-    traced = with_return_path(cluster, trace_whole_path(cluster, plan))
-    return checked_replay(with_whole_connection(cluster, traced), recording)
+    traced = trace_whole_path(cluster, plan)
+    return checked_replay(with_reply_and_kernels(cluster, traced, None), recording)

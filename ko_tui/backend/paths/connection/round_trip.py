@@ -34,12 +34,13 @@ def complete_connection(
     cluster: Cluster, trace: TraceResult, *, cancel: Cancel | None, ovn_only: bool = False
 ) -> TraceResult:
     """Return the trace of a request with its reply, and with the kernels and the OpenFlow on its path."""
-    trace = with_return_path(cluster, trace, cancel=cancel)
-    if not ovn_only and has_whole_path(cluster, trace.plan):
-        from ko_tui.backend.paths.connection.verdict import with_whole_connection  # loads many parsers
+    if ovn_only or not has_whole_path(cluster, trace.plan):
+        trace = with_return_path(cluster, trace, cancel=cancel)
+    else:
+        from ko_tui.backend.paths.connection.verdict import with_reply_and_kernels  # loads many parsers
 
         recording = recorded_connection(cluster, trace.plan)
-        trace = with_whole_connection(cluster, trace)
+        trace = with_reply_and_kernels(cluster, trace, cancel)
         trace = checked_replay(trace, recording) if recording else trace
     return with_external_arp(cluster, trace if trace.flows.steps else with_address_resolution(cluster, trace))
 

@@ -12,6 +12,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.current import current_model, using_model
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.ports import known_receiver
@@ -132,6 +133,14 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
     return _with_success(replace(result, tunnels=tunnels), walks)
 
 
+def with_reply_and_kernels(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> TraceResult:
+    """Return :func:`with_whole_connection` for the trace of a request whose reply is not traced yet."""
+    result = with_return_path(
+        cluster, result, cancel=cancel, reads_kernels=can_read_path(cluster, result.plan)
+    )
+    return with_whole_connection(cluster, result)
+
+
 def _with_confirmed_drop(cluster: Cluster, result: TraceResult) -> TraceResult:
     doubt = unconfirmed_by_openflow(cluster, result) if result.works is False else None
     return result.with_verdict(doubt) if doubt else result
@@ -175,7 +184,7 @@ def trace_without_pingers(cluster: Cluster, plan: TracePlan) -> TraceResult:
     cancel = current_cancel()
     with using_model(model):
         result = trace_whole_path(cluster, plan, cancel=cancel)
-        result = with_whole_connection(cluster, with_return_path(cluster, result, cancel=cancel))
+        result = with_reply_and_kernels(cluster, result, cancel)
     recording = recorded_connection(cluster, plan)
     return checked_replay(result, recording) if recording and result.works is False else result
 

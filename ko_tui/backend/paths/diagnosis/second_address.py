@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.i18n import N_
 
 SECOND_ADDRESS = N_("Whether a pod has added it as a second address was not checked.")
 
 
-def may_be_second_address(cluster: Cluster, destination: Endpoint, address: str) -> bool:
-    """Return whether an address without a port was dialled as such. Past states are judged by OVN alone."""
-    return destination.kind == "address" and address in destination.ips and not cluster.is_past
+def may_be_second_address(destination: Endpoint, address: str) -> bool:
+    """Return whether an address without a port was dialled, unlike a next hop or an endpoint of a Service."""
+    return destination.kind == "address" and address in destination.ips

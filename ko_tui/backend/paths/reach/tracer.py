@@ -152,14 +152,12 @@ class DestinationTracer:
             return Reach.undecided(source, "", self._lookup_failures[location])
         try:
             return self._plan(source)
-        except NoDestinationMacError as error:
-            result = Reach.blocked if error.verdict is Verdict.DROPPED else Reach.undecided
-            return result(source, error.reason, error.what)
         except (ComponentNotFoundError, PodUnreachableError, ExecTimeoutError) as error:
             self._lookup_failures[location] = error.what
             return Reach.undecided(source, "", error.what)
-        except (NotTraceableError, UsageError) as error:  # another IP family or another network
-            return Reach.blocked(source, error.reason, error.what)
+        except (NoDestinationMacError, NotTraceableError, UsageError) as error:
+            result = Reach.undecided if error.may_arrive else Reach.blocked
+            return result(source, error.reason, error.what)
 
     def _plan(self, source: Endpoint) -> TracePlan:
         key = (source.switch, source.gateway)

@@ -57,7 +57,7 @@ class NoDestinationMacError(ClusterError):
 
     @property
     def verdict(self) -> Verdict:
-        return Verdict.DROPPED if self.exit_code == 1 else Verdict.UNKNOWN
+        return Verdict.UNKNOWN if self.may_arrive else Verdict.DROPPED
 
 
 class PhysicalMacError(NoDestinationMacError):
@@ -68,12 +68,15 @@ class ProbeNotAllowedError(PhysicalMacError):
     """Only an ARP request on the physical network could find the address, and none may be sent."""
 
     exit_code = 3
+    may_arrive = True
 
 
 class UnlistedAddressError(NoDestinationMacError):
     """OVN does not list the address, but a pod or a machine may reply to ARP or ND for it."""
 
+    title = N_("Not checked")
     exit_code = 3
+    may_arrive = True
     reason = "unowned_address"
 
 
@@ -191,8 +194,10 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, destination: Endpoint, ad
             tr("Try it for real with --probe."),
         )
     error = _unowned_address(cluster, source, destination, address)
-    if is_resolved is None and may_be_second_address(cluster, destination, address):
-        advice = join(" ", (tr("Try it for real with --probe."), error.next_step))
+    if is_resolved is None and may_be_second_address(destination, address):
+        advice = error.next_step
+        if cluster.live:
+            advice = join(" ", (tr("Try it for real with --probe."), advice))
         raise UnlistedAddressError(join(" ", (error.what, tr(SECOND_ADDRESS))), advice)
     raise error
 

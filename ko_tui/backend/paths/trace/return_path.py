@@ -21,9 +21,10 @@ from ko_tui.backend.model.names.lookup import (
     owner_of_address,
     service_ports,
 )
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.diagnosis.details import with_cluster_options
 from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
-from ko_tui.backend.paths.diagnosis.model import UNCONFIRMED, NextStep
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, UNCONFIRMED, NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
 from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
@@ -34,6 +35,7 @@ from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.output.trace_model import REMOTE
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
@@ -50,11 +52,13 @@ def trace_return_path(
     cancel: Cancel | None = None,
     known: Mapping[str, Endpoint] = {},
     run: Callable[..., TraceResult] = run_trace,
+    reads_kernels: bool = False,
 ) -> ReturnPath | None:
     """Trace the reply of a delivered packet. Raises ClusterError.
 
     Returns None if the reply cannot be traced, or if the verdict on a Service already includes the replies. ``known``
     are endpoints by key, which saves lookups. ``run`` traces a plan as :func:`run_trace` does.
+    With ``reads_kernels``, the caller corrects a loss that the NAT of a node prevents.
     """
     if result.flows.endpoints or result.continued is not None or not has_traceable_reply(result):
         return None
@@ -69,6 +73,12 @@ def trace_return_path(
     reply = run(cluster, plan, cancel=cancel, connections=result.connections)
     if _waits_for_router_outside(reply, result.plan.source):
         return None
+    if not reads_kernels and _depends_on_masquerade(reply, result):
+        title = tr(
+            "It leaves by another node, unless {node} masquerades the client. That was not read.",
+            node=result.plan.source.node,
+        )
+        return ReturnPath(reply.with_verdict(verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title)), "")
     why = why_reply_is_lost(reply, result)
     if why:
         return ReturnPath(_with_steps_for_loss(reply, result.plan.source), why, ())
@@ -106,6 +116,19 @@ def _plan_traceable_reply(
     ):  # the pod's routes select the NIC
         return None
     return plan
+
+
+def _depends_on_masquerade(reply: TraceResult, request: TraceResult) -> bool:
+    """Return whether the reply to a client outside leaves by another node than the one that translated its request.
+
+    Kube-OVN masquerades such a client for a subnet with a centralized gateway, also for a Local Service.
+    """
+    plan = request.plan
+    if plan.source.kind != "node" or split_port(plan.dialled)[0] in ("", plan.packet.ip_dst):
+        return False
+    if in_networks(plan.packet.ip_src, plan.source.cidr):
+        return False
+    return any(port.startswith(NODE_PORT) and port != plan.source.lsp for port in reply.traced.outputs)
 
 
 def _waits_for_router_outside(reply: TraceResult, client: Endpoint) -> bool:

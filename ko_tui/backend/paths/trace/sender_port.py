@@ -36,6 +36,7 @@ class UnknownProxyModeError(NoLocalEndpointError):
 
     title = N_("Cannot be checked")
     exit_code = 3
+    may_arrive = True
 
 
 class LostAtGatewayError(NotTraceableError):

@@ -75,10 +75,12 @@ def trace_whole_reply(cluster: Cluster, result: TraceResult, *, cancel: Cancel |
 
 
 @trace_check
-def with_return_path(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
+def with_return_path(
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, reads_kernels: bool = False
+) -> TraceResult:
     """Return a trace with :func:`trace_return_path`. If that fails or is in doubt, the verdict is unknown."""
     try:
-        path = trace_return_path(cluster, result, cancel=cancel)
+        path = trace_return_path(cluster, result, cancel=cancel, reads_kernels=reads_kernels)
     except (ExecCancelledError, RequestCancelledError):
         raise
     except KoError as error:
