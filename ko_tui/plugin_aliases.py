@@ -76,7 +76,7 @@ _UNSUPPORTED = {
     "--dry-run": N_(
         "Omit it and --yes: ko-tui shows its plan, and changes the cluster only after you confirm."
     ),
-    "--source-node": N_("ko-tui nb restore uses the most recent member, or a backup file."),
+    "--source-node": N_("Omit it: the restore uses the most recent member, or a backup file."),
     "--skip-kube-proxy": N_("Set WITHOUT_KUBE_PROXY=true instead."),
 }
 _GROUPS = ("db", "acl", "exec")  # first words that are not commands themselves

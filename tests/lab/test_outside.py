@@ -409,8 +409,11 @@ def test_an_eip_from_inside(
     nobody = f"SHARED_DNAT -d {EIP} -p tcp --dport 8024 -j DNAT --to-destination 10.16.0.250:8080"
     run("ip", "netns", "exec", gateway, *NAT.split(), "-A", *nobody.split())
     session.refresh()
-    lost = next(one for one in reach(session, parse_words(["vpc2/tenant-a", EIP, "tcp", "8024"])))
-    assert lost.reached is False and "10.16.0.250" in lost.why
+    results = reach(session, parse_words(["all", EIP, "tcp", "8024"]))
+    lost = next(one for one in results if one.source.key == "vpc2/tenant-a")
+    assert lost.reached is None and "10.16.0.250" in lost.why  # a pod may have added that address
+    assert not connects(own, 8024, seconds=0.2)  # now the gateway's ARP request has had no reply
+    session.refresh()
     assert traced(session, f"vpc2/tenant-a {EIP} tcp 8024").explained.verdict is Verdict.DROPPED
     assert not connects(own, 99, seconds=0.2)
     lost = traced(session, f"vpc2/tenant-a {EIP} tcp 99")

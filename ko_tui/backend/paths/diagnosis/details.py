@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.model.doubts import STALE, doubts
 from ko_tui.backend.model.facts.static_routes import UnusedRoute, ignored_routes
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import noting_unread
+from ko_tui.backend.model.findings import is_of_problem, noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names
 from ko_tui.backend.model.packet_findings import warning_note
@@ -85,6 +85,8 @@ def _led_by_fault(trace: TracedPacket, diagnosis: Diagnosis) -> Diagnosis:
     if fault and diagnosis.verdict is not Verdict.DELIVERED and diagnosis.deciding.key != TO_PROXY:
         title = tr("{fault} Without it: {result}", fault=fault.title, result=diagnosis.headline)
     elif trace.has_undefined_path:
+        if diagnosis.verdict is Verdict.UNKNOWN and is_of_problem(diagnosis.deciding):
+            return diagnosis  # it already names a fault, such as a learned route
         undefined = warning_note("undefined_path", tr("Rules of equal priority give it different results."))
         fault = diagnosis.network_difference or undefined
         title = fault.title
