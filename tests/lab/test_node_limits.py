@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from typing import Any
 
 import pytest
@@ -110,11 +110,13 @@ def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
 
 
 @pytest.mark.slow
-def test_status_of_three_nodes_takes_at_most_45_execs(session: CountingSession) -> None:
-    result = Status().run(session)
-    assert (result.nodes_not_queried, result.pods_not_read, result.health.unread) == (0, 0, {})
-    assert session.execs("ovs-ovn") <= (2 + 5) * len(NODES), "the checks, and a whole connection"
-    assert session.execs() + len(NODES) <= 45  # the kernel datapath adds the routes of each node
+def test_status_of_three_nodes_takes_at_most_45_execs() -> None:
+    """It has a lab of its own, since other tests move the leaders and change the state that status reads."""
+    with RunningLab() as lab, closing(CountingSession(lab)) as session:
+        result = Status().run(session)
+        assert (result.nodes_not_queried, result.pods_not_read, result.health.unread) == (0, 0, {})
+        assert session.execs("ovs-ovn") <= (2 + 5) * len(NODES), "the checks, and a whole connection"
+        assert session.execs() + len(NODES) <= 45  # the kernel datapath adds the routes of each node
 
 
 @pytest.fixture
