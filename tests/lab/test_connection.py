@@ -17,7 +17,7 @@ from tests.integration.screens.conftest import Driven
 from tests.support.faults.making import at
 from tests.support.generated_faults.network import ConnectedLab, nat_command
 from tests.support.generated_faults.states import run_json
-from tests.support.lab.running import RunningLab
+from tests.support.lab.running import HAS_PODS_OF_1_17, RunningLab
 from tests.support.lab.sockets import ask
 from tests.support.lab_connections import CLIENT, DNS, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
 
@@ -200,6 +200,7 @@ def test_unknown_condition_gives_no_verdict(lab: RunningLab) -> None:
     assert (answer.status, answer.document["reason"]) == (3, "kernel.unknown_rule")
 
 
+@pytest.mark.skipif(HAS_PODS_OF_1_17, reason="that image has nft")
 def test_nftables_table_is_not_taken_for_empty(lab: RunningLab) -> None:
     with changed(
         lab, f"{SERVER}: nft add table inet firewalld", f"{SERVER}: nft delete table inet firewalld"
@@ -208,6 +209,14 @@ def test_nftables_table_is_not_taken_for_empty(lab: RunningLab) -> None:
     assert document["outcome"] == "not_checked"
     assert [step["place"] for step in document["steps"] if step["kind"] == "unread"] == [SERVER]
     assert "has nft" in str(document["steps"])
+
+
+@pytest.mark.skipif(not HAS_PODS_OF_1_17, reason="needs LAB_PODS=1.17")
+def test_nftables_of_a_pod_are_read_if_the_image_has_nft(lab: RunningLab) -> None:
+    table = "table inet own { chain c { type filter hook input priority 0; tcp dport 8080 drop; }; }"
+    with changed(lab, f"{SERVER}: nft '{table}'", f"{SERVER}: nft delete table inet own"):
+        assert not connects(lab, POD)
+        assert run_json(lab, "trace", CLIENT, *POD.split()).document["reason"] == "kernel.firewall"
 
 
 @pytest.mark.parametrize(("port", "status"), [(8080, 1), (22, 0)])
@@ -219,7 +228,8 @@ def test_nftables_of_a_node_are_read_in_kube_proxy(lab: RunningLab, port: int, s
         answer = run_json(lab, "trace", CLIENT, *NODE_PORT.split())
     assert answer.status == status, answer.explanation
     assert ("tcp dport 8080 drop" in answer.explanation) is bool(status)
-    assert sum("/kube-proxy-" in request.path for request in lab.audit[before:]) == 1
+    in_kube_proxy = sum("/kube-proxy-" in request.path for request in lab.audit[before:])
+    assert in_kube_proxy == (0 if HAS_PODS_OF_1_17 else 1)
 
 
 @pytest.mark.parametrize(

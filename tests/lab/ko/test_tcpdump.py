@@ -11,7 +11,7 @@ import pytest
 from tests.lab.command_line import CommandLine
 from tests.support.captures import CAPTURE_COMMAND, CLIENT, SERVER, WEB0, capture, remote
 from tests.support.lab.places import run, until
-from tests.support.lab.running import RunningLab
+from tests.support.lab.running import HAS_PODS_OF_1_17, RunningLab
 
 pytestmark = pytest.mark.lab
 
@@ -169,7 +169,7 @@ def test_the_api_goes_away(running_lab: RunningLab, line: CommandLine, tmp_path:
     faults = running_lab.faults
     with (
         faults.active("keep_process", command=CAPTURE_COMMAND),
-        faults.active("cut_stream", command=CAPTURE_COMMAND, after=300),
+        faults.active("cut_stream", command="libpcap" if HAS_PODS_OF_1_17 else "tcpdump", after=300),
         capture(running_lab, line, *words) as process,
     ):
         with faults.active("http_status", code=503):

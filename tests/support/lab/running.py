@@ -24,6 +24,8 @@ from tests.support.lab.places import until
 from tests.support.lab.real.server import RealServer, assets
 from tests.support.lab.upgrade import upgraded
 
+HAS_PODS_OF_1_17 = os.environ.get("LAB_PODS") == "1.17"
+
 
 class RunningLab(ApiOnlyLab):
     """``with RunningLab() as lab:`` gives all of ApiOnlyLab, ``lab.cluster`` (the Lab: raft members, northd, ping),
@@ -45,7 +47,7 @@ class RunningLab(ApiOnlyLab):
         if isinstance(self.server, RealServer):
             self.server.prepare()
         super().start()
-        if os.environ.get("LAB_PODS") == "1.17":
+        if HAS_PODS_OF_1_17:
             self._upgrade.enter_context(upgraded(self))
 
     def stop(self) -> None:
