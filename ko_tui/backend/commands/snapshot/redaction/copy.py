@@ -76,6 +76,7 @@ class _Part(NamedTuple):
     name: str
     redact: Callable[[BinaryIO], Iterator[bytes]]
     is_compressed: bool = False
+    has_networks: bool = True
 
 
 class _Copier:
@@ -108,7 +109,9 @@ class _Copier:
             yield from (_Part(run.out, redact_rows, is_compressed=True) for run in histories)
         for run in sorted(self._runs, key=lambda run: is_log(run.argv)):
             if run.argv not in map(content_argv, _DATABASES):
-                yield _Part(run.out, partial(self._redact_lines, line_redactor(run.argv)))
+                redact = partial(self._redact_lines, line_redactor(run.argv))
+                # A megaflow has prefixes of any length. To keep them all as networks would leave addresses unchanged.
+                yield _Part(run.out, redact, has_networks="ofproto/trace" not in run.argv)
             yield _Part(run.err, partial(self._redact_lines, TextRedactor.text))
 
     @contextmanager
@@ -142,13 +145,14 @@ class _Copier:
                 self._redactor.words.keep(raft_ids(self._archive.read(run.out).decode(errors="replace")))
 
     def _survey(self, part: _Part) -> None:
+        survey = partial(self._redactor.survey, has_networks=part.has_networks)
         with self._open(part) as content:
             rest = b""
             while block := content.read(CHUNK):
                 check_cancelled()
                 complete, _, rest = (rest + block).rpartition(b",")  # a database is one long line
-                self._redactor.survey(complete.decode(errors="replace"))
-            self._redactor.survey(rest.decode(errors="replace"))
+                survey(complete.decode(errors="replace"))
+            survey(rest.decode(errors="replace"))
 
     def _rename_egress_groups(self) -> None:
         """Give the rows of each VpcEgressGateway the hash of its new name."""

@@ -38,6 +38,7 @@ _OPENFLOW_PARTS = {
     "bytes": r"\b(?:userdata=|note:)[0-9a-f.]+",
 }
 _OPENFLOW_PART = regex(any_of(*named_groups(_OPENFLOW_PARTS)))
+_IP_PREFIX = regex(r",\w+=\w*[.:][\w.:]*/\d+(?=,|$)")
 _REGISTER_VALUE = regex(rf"(?<=[:=]){_NUMBER}")
 # After the opcode and the verdict of a logged ACL come names, addresses and DHCP options (include/ovn/actions.h).
 _OPCODE = regex(r"userdata=00\.00\.00\.(?:07(?:\.00){4}\.0[0-9]|[0-9a-f]{2}(?:\.00){4})")
@@ -105,6 +106,10 @@ def _redact_printed_setting(redactor: TextRedactor, *atoms: str) -> str:
 
 
 def _redact_openflow(redactor: TextRedactor, line: str) -> str:
+    if line.startswith(
+        "Megaflow:"
+    ):  # a short prefix can be guessed, and would give away how bits are replaced
+        line = _IP_PREFIX.sub("", line)
     redacted = ""
     position = 0
     for part in _OPENFLOW_PART.finditer(line):

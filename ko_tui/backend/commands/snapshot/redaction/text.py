@@ -44,14 +44,15 @@ class TextRedactor:
         self._survey_token = lru_cache(_CACHED_TOKENS)(self._add_addresses)
         self._token = lru_cache(_CACHED_TOKENS)(self._redact_token)
 
-    def survey(self, text: str) -> None:
+    def survey(self, text: str, *, has_networks: bool = True) -> None:
         """Record the addresses, ranges and random UUIDs in a part of the snapshot."""
         self.words.keep((row or other)[:8] for row, other in _RANDOM_UUID.findall(text))
         for token in set(_TOKEN.findall(text)):
-            self._survey_token(token)
+            self._survey_token(token, has_networks)
 
-    def _add_addresses(self, token: str) -> None:
-        self.addresses.add_ranges(token)
+    def _add_addresses(self, token: str, has_networks: bool) -> None:
+        if has_networks:
+            self.addresses.add_ranges(token)
         self.addresses.add_ipv4(_VALUE.sub(" ", token))
         for value in _VALUE.finditer(token):
             if value.lastgroup == "mac":
