@@ -103,3 +103,14 @@ def test_follow_counts_on_the_one_node_that_can_capture(running_lab: RunningLab,
         (path,), text = found(cluster, ping)
     assert path.sent and path.loss is None, text
     assert set(path.unwatched) == {WORKER, WORKER2} - {node}
+
+
+@pytest.mark.slow
+def test_a_snapshot_names_a_connection_that_it_could_not_read(
+    running_lab: RunningLab, line: CommandLine, tmp_path: Path
+) -> None:
+    file = str(tmp_path / "saved.kosnap")
+    with running_lab.faults.active("cut_stream", command="nsenter .* rule show", after=1):
+        saved = line(running_lab, "snapshot", "save", file, "--connection", " ".join(ENDS))
+    assert saved.status == 3
+    assert f"not saved: {ENDS[0]} ->" in saved.err

@@ -16,8 +16,9 @@ from ko_tui.backend.commands.trace.command import with_round_trip
 from ko_tui.backend.commands.trace.name_lookup import lookup_request
 from ko_tui.backend.commands.trace.probe import with_counted_probe
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.connection.verdict import MAX_ENDPOINTS, can_read_path, with_reply_and_kernels
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.recorded import connection_key
@@ -59,23 +60,33 @@ def tried(cluster: Cluster, plan: TracePlan, cancel: Cancel, frontend: Frontend)
 def record_connection(
     cluster: Cluster, named: NamedConnection, cancel: Cancel
 ) -> Iterator[RecordedConnection]:
-    """Yield the recording of a connection, and that of its DNS lookup. Raises KoError."""
+    """Yield the recording of a connection, and that of its DNS lookup.
+
+    Raises KoError, also after them if a part of a path could not be read.
+    """
     request = named.plan.request
-    recorded = _record(cluster, request, cancel)
+    recorded, unread = _record(cluster, request, cancel)
     is_same = recorded.key == connection_key(named.plan)  # a pod may have been replaced since
     yield replace(recorded, packets=named.packets) if is_same else recorded
     if request.hostname and (lookup := lookup_request(named.plan.client)):
-        yield _record(cluster, lookup, cancel)
+        recorded, unread_for_lookup = _record(cluster, lookup, cancel)
+        yield recorded
+        unread = unread or unread_for_lookup
+    if unread:
+        raise UnreadError(unread)
 
 
-def _record(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> RecordedConnection:
+def _record(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> tuple[RecordedConnection, str]:
+    """Return a recording, and the failed read that leaves it without a verdict or ""."""
     at = utc_time(cluster_now(cluster))
     traced = trace_request(cluster, replace(request, engine="local"), cancel=cancel)
     result = _read_path(cluster, traced, cancel)
     if traced.works is False:  # otherwise each endpoint has been read
         for choice in traced.choices[:MAX_ENDPOINTS]:
             _read_path(cluster, with_endpoint(cluster, traced, choice.address, cancel=cancel), cancel)
-    return RecordedConnection(connection_key(traced.plan), at, result.works)
+    gap = result.diagnosis.find({PATH_UNREAD}) if result.works is None else None
+    unread = gap.title if gap and "place" in gap.facts else ""
+    return RecordedConnection(connection_key(traced.plan), at, result.works), unread
 
 
 def _read_path(cluster: Cluster, traced: TraceResult, cancel: Cancel) -> TraceResult:
