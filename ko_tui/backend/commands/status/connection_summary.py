@@ -69,7 +69,7 @@ class ConnectionSummary(Struct, frozen=True):
 def summarize_connection(request: TraceRequest, result: TraceResult | KoError) -> ConnectionSummary:
     """Return the summary of a trace, or of the error that prevented it."""
     if isinstance(result, KoError):
-        is_loss = isinstance(result, VERDICT_ERRORS) and result.exit_code == 1
+        is_loss = isinstance(result, VERDICT_ERRORS) and not result.may_arrive
         outcome = Outcome.FAILS if is_loss else Outcome.NOT_CHECKED
         return ConnectionSummary(request, outcome, result.reason, result.what)
     diagnosis = result.parts[-1].diagnosis

@@ -93,7 +93,7 @@ def _expected_receivers(model: Model, plan: TracePlan) -> Sequence[Endpoint]:
 
 @trace_check
 @background_work()  # sends no ARP request
-def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
+def _with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return a trace with the steps outside of OVN, and with their verdict."""
     if not can_read_path(cluster, result.plan):
         return result
@@ -134,11 +134,11 @@ def with_whole_connection(cluster: Cluster, result: TraceResult) -> TraceResult:
 
 
 def with_reply_and_kernels(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> TraceResult:
-    """Return :func:`with_whole_connection` for the trace of a request whose reply is not traced yet."""
+    """Return the trace of a request with its reply, the steps outside of OVN, and their verdict."""
     result = with_return_path(
         cluster, result, cancel=cancel, reads_kernels=can_read_path(cluster, result.plan)
     )
-    return with_whole_connection(cluster, result)
+    return _with_whole_connection(cluster, result)
 
 
 def _with_confirmed_drop(cluster: Cluster, result: TraceResult) -> TraceResult:

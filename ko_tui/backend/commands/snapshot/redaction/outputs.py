@@ -106,9 +106,8 @@ def _redact_printed_setting(redactor: TextRedactor, *atoms: str) -> str:
 
 
 def _redact_openflow(redactor: TextRedactor, line: str) -> str:
-    if line.startswith(
-        "Megaflow:"
-    ):  # a short prefix can be guessed, and would give away how bits are replaced
+    if line.startswith("Megaflow:"):
+        # A short prefix can be guessed, and would give away how bits are replaced.
         line = _IP_PREFIX.sub("", line)
     redacted = ""
     position = 0
