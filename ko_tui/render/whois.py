@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from ko_tui.render.page import Page
 
 _NO_OWNER = {
-    "free": N_("{text} is free."),
+    "free": N_("{text} is not allocated."),
     "excluded": N_("{text} is not allocated to pods."),
     "outside": N_("{text} has no owner and is outside all subnets."),
     "no_match": N_("No object matches {text!r}."),

@@ -17,7 +17,7 @@ from tests.support.saved import open_model
 async def test_their_lines_are_shown(running: Running) -> None:
     async with running((100, 30), open_session=open_model) as driven:
         await driven.command("whois 10.16.0.250")
-        await driven.sees("10.16.0.250 is free")
+        await driven.sees("10.16.0.250 is not allocated")
         await driven.press("escape")
         await driven.command("compare default/server")
         await driven.sees(":compare works on this view: trace result")

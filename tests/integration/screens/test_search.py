@@ -96,7 +96,7 @@ async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Runnin
         ("203.0.113.10", ["default  web-0", "floating IP fip1: 1 of 52 items"]),
         ("10.16.0.1", ["subnet (gateway) ovn-default", "router port vpc2-vpc2-net"]),  # and not 10.16.0.10
         ("00:00:00:da:8a:6d", ["default  server", "default/server: 1 of 52 items"]),  # and not "closest"
-        ("10.16.0.99", ["10.16.0.99 is free.", "in subnet ovn-default"]),
+        ("10.16.0.99", ["10.16.0.99 is not allocated.", "in subnet ovn-default"]),
         ("np1", ["NetworkPolicy prod/np1", "TCP 80 from pods with role=client"]),
     ],
 )
@@ -124,7 +124,7 @@ async def test_the_palette_finds_objects(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         for text, offered, words in (
             ("10.20.0.5", "attachment NIC default/multi@net1.default.ovn", "1 of 52 items"),
-            ("10.16.0.250", "10.16.0.250 is free", "in subnet vpc2-net"),
+            ("10.16.0.250", "10.16.0.250 is not allocated", "in subnet vpc2-net"),
             ("np1", "NetworkPolicy prod/np1", "/np1"),
             ("eip1", "EIP eip1", "kind: OvnEip"),
         ):

@@ -191,7 +191,7 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
     if target in sender.ips and receiver_has_address(last.traced, last.model, target):
         return tr("it goes to {port}, which also has the address {address}", port=ports, address=target)
     source = explained.last_packet.get(f"ip{family}.src", "")
-    return tr("it leaves via {port} with the source address {source}", port=ports, source=source)
+    return tr("it leaves via port {port} with the source address {source}", port=ports, source=source)
 
 
 def why_ignored(reply: TraceResult, request: TraceResult) -> str:
