@@ -1,6 +1,6 @@
 """ko-tui: a keyboard-driven flow explorer for Kube-OVN clusters."""
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 
 JSON_SCHEMA = 5
 """The value of ``schema`` in JSON. It grows when a key is removed or changes its meaning."""
