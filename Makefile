@@ -155,7 +155,7 @@ $(DEMO): pyproject.toml constraints.txt
 	  || { rm -f $(BIN)/python*; exit 1; }; \
 	fi
 	@$(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"], sep="\n")' \
-	  | grep -Ev '^(urllib3|websocket)' > $(VENV)/demo.txt
+	  | grep -Ev '^(kubernetes|urllib3|websocket)' > $(VENV)/demo.txt
 	@$(PIP) --no-compile -r $(VENV)/demo.txt babel
 	@touch $(DEMO)
 

@@ -106,7 +106,7 @@ def many_nodes(recorded: str) -> None:
         shell.write_text(f"#!/bin/bash\nexec cat {lab.bin / 'recorded'}\n")
         shell.chmod(0o755)
         session = Cluster(
-            LiveSource(load_kubeconfig(str(lab.kubeconfig), {}).target("admin", None), environment={}),
+            LiveSource(load_kubeconfig(str(lab.kubeconfig), {}).target("admin", None)),
             SessionOptions(),
         )
         known = read_drop_counters(session)

@@ -27,7 +27,7 @@ def main() -> None:
             program.chmod(0o755)
         lab.faults.add("no_handshake", pod=f"-({'|'.join(f'{number:04d}' for number in SILENT)})$")
         target = load_kubeconfig(str(lab.kubeconfig), {}).target("admin", None)
-        session = Cluster(LiveSource(target, environment={}), SessionOptions())
+        session = Cluster(LiveSource(target), SessionOptions())
         silent = {node_name(number) for number in SILENT}
         began = time.perf_counter()
         others = [0.0]

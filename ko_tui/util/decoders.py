@@ -7,7 +7,6 @@ meanwhile. So every type is prepared here, under one lock.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
 from typing import Any, TypeVar, overload
 
 import msgspec
@@ -30,11 +29,11 @@ def json_decoder(target: Any) -> msgspec.json.Decoder[Any]:
         return _decoders[target]
 
 
-def convert(value: Any, target: type[T], dec_hook: Callable[[type, Any], Any] | None = None) -> T:
+def convert(value: Any, target: type[T]) -> T:
     """Return plain data as the given type. Raises msgspec.ValidationError if it does not fit."""
     if target not in _decoders:
         json_decoder(target)
-    return msgspec.convert(value, target, dec_hook=dec_hook)
+    return msgspec.convert(value, target)
 
 
 def convert_without_nulls(value: Any, target: type[T]) -> T:

@@ -12,7 +12,7 @@ from yaml import YAMLError
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 
-__all__ = ["SafeLoader", "YAMLError", "read_yaml"]
+__all__ = ["YAMLError", "read_yaml"]
 
 MAX_DEPTH = 100  # libyaml's own recursion has no limit
 MAX_EXPANSION = 2_000_000  # characters that the aliases of one text may stand for
@@ -28,14 +28,14 @@ class _Node(Struct):
     depth: int = 0
 
 
-def read_yaml(text: str | bytes, name: object, loader: Any = SafeLoader) -> list[Any]:
+def read_yaml(text: str | bytes, name: object) -> list[Any]:
     """Return the documents of a YAML or JSON text; errors call it ``name``.
 
     Raises UsageError beyond MAX_DEPTH or MAX_EXPANSION, and YAMLError for invalid YAML.
     """
-    _check_limits(yaml.parse(text, Loader=loader), name)
+    _check_limits(yaml.parse(text, Loader=SafeLoader), name)
     try:
-        return list(yaml.load_all(text, Loader=loader))
+        return list(yaml.load_all(text, Loader=SafeLoader))
     except ValueError as error:  # such as a date with month 13
         raise YAMLError from error
 

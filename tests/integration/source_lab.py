@@ -43,9 +43,9 @@ def opened(
     backoff: Backoff | None = None,
     kubeconfig: str = "",
 ) -> Iterator[LiveSource]:
-    """A source for a context of the lab; the proxies of this machine's environment do not count."""
+    """A source for a context of the lab."""
     target = load_kubeconfig(kubeconfig or str(lab.kubeconfig), {}).target(context, impersonate)
-    source = LiveSource(target, environment={}, timing=timing, backoff=backoff)
+    source = LiveSource(target, timing=timing, backoff=backoff)
     try:
         yield source
     finally:

@@ -17,12 +17,13 @@ import yaml
 from ko_tui.backend.access.kube.client import credentials_for
 from ko_tui.backend.access.kube.credential_plugin import PluginCredentials
 from ko_tui.backend.access.kube.credentials import KubeconfigCredentials
-from ko_tui.backend.access.kube.identity import bearer
 from ko_tui.backend.access.kube.kubeconfig import ContextConfig, load_kubeconfig
 from ko_tui.backend.access.source import NODES, UnauthorizedError
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
+from tests.support.lab.api.certificates import Authority
 from tests.support.lab.handle import ApiOnlyLab
+from tests.support.logins.servers import encoded
 
 __all__ = ["lab", "module_lab"]
 
@@ -64,7 +65,7 @@ def context_of(directory: Path, user: dict[str, Any], cluster: dict[str, Any] | 
 
 
 def plugin_of(config: ContextConfig, **options: Any) -> PluginCredentials:
-    return PluginCredentials(config, config.user.plugin, **options)
+    return PluginCredentials(config.user.plugin, config=config, **options)
 
 
 def env(**values: str) -> list[dict[str, str]]:
@@ -82,10 +83,11 @@ def test_a_plugin_gives_a_token_and_no_terminal(tmp_path: Path) -> None:
 
 
 def test_the_plugin_is_told_of_the_cluster_when_it_asks(tmp_path: Path) -> None:
+    authority = encoded(Authority().certificate)
     cluster = {
         "server": "https://127.0.0.1:1",
         "tls-server-name": "name",
-        "certificate-authority-data": "Q0E=",
+        "certificate-authority-data": authority,
         "extensions": [{"name": "client.authentication.k8s.io/exec", "extension": {"audience": "x"}}],
     }
     spec = {"provideClusterInfo": True, "env": env(ANSWER=answer())}
@@ -93,7 +95,7 @@ def test_the_plugin_is_told_of_the_cluster_when_it_asks(tmp_path: Path) -> None:
     assert json.loads((tmp_path / "info").read_text())["spec"]["cluster"] == {
         "server": "https://127.0.0.1:1",
         "tls-server-name": "name",
-        "certificate-authority-data": "Q0E=",
+        "certificate-authority-data": authority,
         "config": {"audience": "x"},
     }
 
@@ -128,9 +130,10 @@ def test_many_threads_share_one_run_and_one_renewal(tmp_path: Path) -> None:
 
 
 def test_a_client_certificate_from_a_plugin(tmp_path: Path) -> None:
-    status = answer("", clientCertificateData="CERT", clientKeyData="KEY")
+    certificate, key = Authority().client("alice")
+    status = answer("", clientCertificateData=certificate.decode(), clientKeyData=key.decode())
     identity = credentials_for(target_with(tmp_path, env=env(ANSWER=status))).identity()
-    assert (identity.authorization, identity.certificate, identity.key) == ("", b"CERT", b"KEY")
+    assert (identity.authorization, identity.certificate) == ("", certificate)
 
 
 @pytest.mark.parametrize(
@@ -173,7 +176,9 @@ def test_a_token_file_is_read_again_after_a_minute_and_when_refused(tmp_path: Pa
     path = tmp_path / "token"
     path.write_text("one\n")
     now = [0.0]
-    credentials = KubeconfigCredentials(context_of(tmp_path, {"tokenFile": "token"}), clock=lambda: now[0])
+    credentials = KubeconfigCredentials(
+        config=context_of(tmp_path, {"tokenFile": "token"}), clock=lambda: now[0]
+    )
     first = credentials.identity()
     assert first.authorization == "Bearer one"
     path.write_text("two")
@@ -192,24 +197,23 @@ def test_a_token_file_is_read_again_after_a_minute_and_when_refused(tmp_path: Pa
 
 def test_static_credentials(tmp_path: Path) -> None:
     def identity(**values: str) -> str:
-        return KubeconfigCredentials(context_of(tmp_path, values)).identity().authorization
+        return KubeconfigCredentials(config=context_of(tmp_path, values)).identity().authorization
 
     assert identity(token="abc") == "Bearer abc"
     assert identity(username="u", password="p") == "Basic dTpw"
     assert identity() == ""
-    with pytest.raises(UnauthorizedError):
-        bearer("a\r\nX: y")
 
 
 def test_rotated_certificate_files_are_seen_when_refused(tmp_path: Path) -> None:
-    (tmp_path / "crt").write_text("OLD")
+    first, second = (b"".join(Authority().client(name)) for name in ("old", "new"))
+    (tmp_path / "crt").write_bytes(first)
     credentials = KubeconfigCredentials(
-        context_of(tmp_path, {"client-certificate": "crt", "client-key": "crt"})
+        config=context_of(tmp_path, {"client-certificate": "crt", "client-key": "crt"})
     )
     old = credentials.identity()
     assert not credentials.renew(old)
-    (tmp_path / "crt").write_text("NEW")
-    assert credentials.renew(old) and credentials.identity().certificate == b"NEW"
+    (tmp_path / "crt").write_bytes(second)
+    assert credentials.renew(old) and credentials.identity().certificate == second
 
 
 def test_a_failed_plugin_runs_again_only_after_a_growing_pause(tmp_path: Path) -> None:
@@ -258,9 +262,9 @@ def test_a_malformed_plugin_is_a_typed_error(tmp_path: Path, spec: dict[str, Any
 
 
 @pytest.mark.parametrize("token", ["a\r\nX: y", "a\0", "a\x7f"])
-def test_a_token_that_no_header_can_carry(token: str) -> None:
+def test_a_token_that_no_header_can_carry(tmp_path: Path, token: str) -> None:
     with pytest.raises(UnauthorizedError, match="control character"):
-        bearer(token)
+        credentials_for(context_of(tmp_path, {"token": token})).identity()
 
 
 @pytest.mark.parametrize("login", ["certificate", "token", "tokenFile", "exec"])

@@ -4,14 +4,18 @@ real."""
 from __future__ import annotations
 
 import contextlib
+import os
 import socket
 import threading
+from unittest.mock import patch
 
 import pytest
+from urllib3 import PoolManager
 
 from ko_tui.backend.access.kube.cancel import Abort
+from ko_tui.backend.access.kube.identity import load_identity
+from ko_tui.backend.access.kube.kubeconfig_fields import ClusterEntry, UserEntry
 from ko_tui.backend.access.kube.limiter import ConcurrencyLimiter
-from ko_tui.backend.access.kube.proxy import Proxy, bypasses_proxy, proxy_for
 from ko_tui.backend.access.source import NODES, ApiUnavailableError, Cancel, RequestCancelledError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.support.lab.handle import ApiOnlyLab
@@ -49,12 +53,12 @@ def test_straight_and_through_each_kind_of_proxy(lab: ApiOnlyLab) -> None:
 def test_socks_with_a_password(lab: ApiOnlyLab) -> None:
     logins: list[object] = []
     with server(socks_proxy(logins, user="me")) as socks:
-        assert list_nodes(lab, f"socks5://me:secret@127.0.0.1:{socks}")
+        assert list_nodes(lab, f"socks5://me:s%40cret@127.0.0.1:{socks}")
         with pytest.raises(ApiUnavailableError, match="authentication failed"):
             list_nodes(lab, f"socks5://you:wrong@127.0.0.1:{socks}")
         with pytest.raises(ApiUnavailableError, match="authentication methods were rejected"):
             list_nodes(lab, f"socks5://127.0.0.1:{socks}")
-    assert logins[0] == (b"me", b"secret")
+    assert logins[0] == (b"me", b"s@cret")
 
 
 def test_the_reason_of_a_refusing_proxy_is_shown(lab: ApiOnlyLab) -> None:
@@ -101,39 +105,24 @@ def test_cancel_ends_a_connection_attempt(lab: ApiOnlyLab) -> None:
 
 
 @pytest.mark.parametrize(
-    ("host", "no_proxy", "exempt"),
+    ("server_url", "proxy_url", "used"),
     [
-        ("127.0.0.5", "", True),
-        ("localhost", "", True),
-        ("::1", "", True),
-        ("10.1.2.3", "10.0.0.0/8", True),
-        ("10.1.2.3", "10.1.2.3", True),
-        ("11.1.2.3", "10.0.0.0/8", False),
-        ("api.example.com", "example.com", True),
-        ("example.com", "example.com", True),
-        ("example.com", ".example.com", False),
-        ("api.example.com", ".example.com", True),
-        ("badexample.com", "example.com", False),
-        ("api.example.com", "example.com:6443", True),
-        ("api.example.com", "example.com:443", False),
-        ("x", "*", True),
-        ("x", "", False),
+        ("https://10.1.1.1:6443", "", "proxy:3128"),
+        ("https://10.9.1.1:6443", "", None),
+        ("https://api.example.com", "", None),
+        ("https://127.0.0.5", "", None),
+        ("https://[::1]", "", None),
+        ("https://localhost", "", None),
+        ("http://10.1.1.1:8080", "", None),
+        ("https://10.9.1.1:6443", "socks5://u:p@10.0.0.2:1080", "10.0.0.2:1080"),
     ],
 )
-def test_no_proxy(host: str, no_proxy: str, exempt: bool) -> None:
-    assert bypasses_proxy(host, 6443, no_proxy) is exempt
-
-
-def test_which_proxy_is_used() -> None:
-    env = {"HTTPS_PROXY": "http://10.0.0.1:3128", "NO_PROXY": "10.9.0.0/16"}
-    assert proxy_for("https://10.1.1.1:6443", "", env) == Proxy("http", "10.0.0.1", 3128)
-    assert proxy_for("https://10.9.1.1:6443", "", env) is None
-    assert proxy_for("http://10.1.1.1:8080", "", env) is None
-    assert proxy_for("https://10.1.1.1:6443", "", {"https_proxy": "proxy:80"}) == Proxy("http", "proxy", 80)
-    named = proxy_for("https://10.9.1.1:6443", "socks5://u:p%40@10.0.0.2", env)
-    assert named == Proxy("socks5", "10.0.0.2", 1080, "u", "p@")
-    with pytest.raises(ApiUnavailableError):
-        Proxy.parse("ftp://10.0.0.1")
+def test_which_proxy_is_used(server_url: str, proxy_url: str, used: str | None) -> None:
+    environment = {"HTTPS_PROXY": "proxy:3128", "NO_PROXY": "10.9.0.0/16, example.com"}
+    with patch.dict(os.environ, environment, clear=True):
+        identity = load_identity(ClusterEntry(server_url, proxy_url=proxy_url), UserEntry())
+    assert identity.proxy == used
+    assert (type(identity.api.rest_client.pool_manager) is PoolManager) == (used is None)
 
 
 def test_an_abort_follows_its_cancel_and_shuts_the_socket() -> None:

@@ -1,9 +1,9 @@
-"""A refresh token is sent only once, and only if its successor can be saved."""
+"""kubectl refreshes the tokens of the OIDC provider: only once, and only if it can save the new ones."""
 
 from __future__ import annotations
 
+import os
 import shutil
-import subprocess
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -11,13 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.access.kube import kubeconfig_file
 from ko_tui.backend.access.kube.client import credentials_for
 from ko_tui.backend.access.kube.credentials import Credentials
-from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.access.source import LoginError
+from ko_tui.backend.access.kube.kubeconfig import ContextConfig, load_kubeconfig
+from ko_tui.backend.access.source import LoginError, RequestCancelledError
 from tests.support.logins.kubeconfigs import Case, oidc
-from tests.support.logins.servers import REFRESHED, Servers, running_servers
+from tests.support.logins.servers import REFRESHED, VALID, Servers, running_servers
+
+needs_kubectl = pytest.mark.skipif(not shutil.which("kubectl"), reason="kubectl is not installed")
 
 
 @pytest.fixture
@@ -32,9 +33,13 @@ def path(servers: Servers, tmp_path: Path) -> Path:
 
 
 def credentials_of(*paths: Path) -> Credentials:
-    return credentials_for(load_kubeconfig(None, {"KUBECONFIG": ":".join(map(str, paths))}).target())
+    def load() -> ContextConfig:
+        return load_kubeconfig(None, {"KUBECONFIG": ":".join(map(str, paths))}).target()
+
+    return credentials_for(load(), load)
 
 
+@needs_kubectl
 def test_several_sessions_share_one_refresh(servers: Servers, path: Path) -> None:
     sessions = [credentials_of(path) for _ in range(4)]
     with ThreadPoolExecutor(4) as pool:
@@ -43,22 +48,27 @@ def test_several_sessions_share_one_refresh(servers: Servers, path: Path) -> Non
     assert len(servers.refreshes) == 1
 
 
-def test_the_file_of_the_user_is_replaced_and_keeps_its_link_and_mode(path: Path) -> None:
-    first, link = path.with_name("first"), path.with_name("link")
+@needs_kubectl
+def test_the_tokens_are_saved_in_the_file_of_the_user(path: Path) -> None:
+    first = path.with_name("first")
     first.write_text("current-context: x")
-    link.symlink_to(path)
-    path.chmod(0o640)
-    with path.open() as earlier_reader:
-        credentials_of(first, link).identity()
-        assert REFRESHED not in earlier_reader.read()
+    assert credentials_of(first, path).identity().authorization == f"Bearer {REFRESHED}"
     assert REFRESHED in path.read_text() and first.read_text() == "current-context: x"
-    assert link.is_symlink() and path.stat().st_mode & 0o777 == 0o640
 
 
-def test_no_token_is_spent_while_kubectl_has_the_lock(
+def test_without_kubectl_no_token_is_spent_and_no_file_is_written(
     servers: Servers, path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(kubeconfig_file, "LOCK_WAIT_S", 0)
+    monkeypatch.setenv("PATH", str(path.parent))
+    original = path.read_bytes()
+    with pytest.raises(LoginError, match="Install kubectl"):
+        credentials_of(path).identity()
+    assert path.read_bytes() == original and not servers.refreshes
+    Case(oidc(f"id-token: {VALID}")).write(path.parent, servers.values)
+    assert credentials_of(path).identity().authorization == f"Bearer {VALID}"
+
+
+def test_no_token_is_spent_while_kubectl_has_the_lock(servers: Servers, path: Path) -> None:
     lock = path.with_name("kubeconfig.lock")
     lock.touch()
     with pytest.raises(LoginError, match="is locked"):
@@ -66,31 +76,28 @@ def test_no_token_is_spent_while_kubectl_has_the_lock(
     assert lock.exists() and not servers.refreshes
 
 
-def test_closing_waits_until_the_new_tokens_are_saved(servers: Servers, path: Path) -> None:
-    credentials = credentials_of(path)
-    has_arrived = threading.Event()
+@pytest.mark.parametrize("name", ["kubeconfig", "."])
+def test_no_token_is_spent_for_a_read_only_file(
+    servers: Servers, path: Path, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    monkeypatch.setattr(os, "access", lambda file, _: file != path.parent / name)  # root ignores the mode
+    with pytest.raises(LoginError, match="is read-only"):
+        credentials_of(path).identity()
+    assert not servers.refreshes
+
+
+@needs_kubectl
+def test_a_refresh_is_completed_after_its_session_has_closed(servers: Servers, path: Path) -> None:
+    interrupted, later = credentials_of(path), credentials_of(path)
+    has_closed = threading.Event()
 
     def respond_after_close() -> None:
-        has_arrived.set()
-        credentials._closed.wait(60)
+        interrupted.close()
+        has_closed.wait(60)
 
     servers.before_refresh = respond_after_close
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(credentials.identity)
-        assert has_arrived.wait(60)
-        credentials.close()
-        assert REFRESHED in path.read_text() and not path.with_name("kubeconfig.lock").exists()
-
-
-@pytest.mark.skipif(not shutil.which("kubectl"), reason="kubectl is not installed")
-@pytest.mark.parametrize("command", ["version", "config set-context other"])
-def test_what_kubectl_saves_during_a_refresh_is_kept(servers: Servers, path: Path, command: str) -> None:
-    def run_kubectl() -> None:
-        del servers.before_refresh
-        subprocess.run(["kubectl", "--kubeconfig", path, *command.split()], capture_output=True)
-
-    servers.before_refresh = run_kubectl
-    assert credentials_of(path).identity().authorization == f"Bearer {REFRESHED}"
-    saved = load_kubeconfig(str(path), {})
-    assert saved.users["u"].auth_provider.config["refresh-token"] == servers.refresh_token
-    assert ("other" in saved.contexts) == ("other" in command)
+    with pytest.raises(RequestCancelledError):
+        interrupted.identity()
+    has_closed.set()
+    assert later.identity().authorization == f"Bearer {REFRESHED}"
+    assert len(servers.refreshes) == 1

@@ -289,7 +289,8 @@ def test_something_else_answers(lab: ApiOnlyLab) -> None:
 
 def test_a_kept_connection_that_has_died_is_replaced(lab: ApiOnlyLab, source: LiveSource) -> None:
     source.get(PODS, "default", "client")
-    source._client._pool.pool.queue[-1].sock.shutdown(2)
+    manager = source._credentials.identity().api.rest_client.pool_manager
+    manager.connection_from_url(source.info.server).pool.queue[-1].sock.shutdown(2)
     assert source.get(PODS, "default", "client").name == "client"
 
 

@@ -27,7 +27,7 @@ async def pods_screen(
 ) -> AsyncIterator[tuple[Driven, LiveSource, PodsScreen]]:
     """The program on the API, when its list has arrived and is followed."""
     target = load_kubeconfig(kubeconfig or str(lab.kubeconfig), {}).target(context, None)
-    source = LiveSource(target, environment={}, backoff=QUICK)
+    source = LiveSource(target, backoff=QUICK)
     messages: list[Any] = []
     app = KoTuiApp(
         lambda: Cluster(source, SessionOptions(kube_ovn_namespace="kube-system")),

@@ -19,8 +19,8 @@ from ko_tui.util.login import LoginTerminal
 def open_session(options: SessionOptions) -> Cluster:
     """Open a live or saved cluster with the guard and the audit log that the options select.
 
-    Raises UsageError for a bad kubeconfig, context or file. No request is sent yet, but in a shell a credential
-    plugin runs, and may raise LoginError.
+    Raises UsageError for a bad kubeconfig, context or file. No request is sent yet, but in a shell the credentials
+    are loaded, which may raise LoginError.
     """
     session = _open_one(options)
     session.earlier_snapshots = [_open_one(SessionOptions(snapshot=file)) for file in options.history]
@@ -71,7 +71,7 @@ def _open_context(options: SessionOptions, context: str) -> Source:
         options.kubeconfig or None, context or None, impersonation, request_timeout=options.request_timeout
     )
     if LoginTerminal.current and not LoginTerminal.current.has_screen:
-        source.run_plugin()  # before any time limit starts
+        source.log_in()  # before any time limit starts
     return source
 
 

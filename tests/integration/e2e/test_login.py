@@ -14,7 +14,8 @@ from tests.integration.e2e.pseudoterminal import Pseudoterminal
 from tests.integration.e2e.terminal import PROGRAM
 from tests.integration.source_lab import changed_config, lab, module_lab
 from tests.support.lab.handle import ApiOnlyLab
-from tests.support.logins.kubeconfigs import API
+from tests.support.logins.kubeconfigs import ACCEPTED, API
+from tests.support.logins.servers import running_servers
 
 __all__ = ["lab", "module_lab"]
 
@@ -87,3 +88,22 @@ def test_the_dashboard_reports_an_expired_login_and_never_prompts(lab: ApiOnlyLa
         expire(lab, terminal)
         terminal.until(lambda screen: "The login has expired" in screen)
         assert terminal.written.count(ALTERNATE_SCREEN) == 1
+
+
+@pytest.mark.parametrize("redirection", ["| cat", "2>&1 | cat"])
+def test_a_login_url_is_shown_before_a_pipe(tmp_path: Path, redirection: str) -> None:
+    with running_servers(tmp_path) as servers:
+        path = ACCEPTED["plugin with a login URL"].write(tmp_path, servers.values)
+        command = [
+            "/bin/sh",
+            "-c",
+            f'"$@" {redirection}; read _',
+            "sh",
+            *PROGRAM,
+            "pods",
+            "--kubeconfig",
+            str(path),
+        ]
+        with Pseudoterminal(tmp_path, command) as terminal:
+            terminal.until(lambda screen: "recorded" in screen)
+            assert b"https://login.example/device" in terminal.written

@@ -28,7 +28,7 @@ def test_calls_that_start_during_close_are_aborted() -> None:
     config = ContextConfig(
         "lab", "lab", "admin", "default", ClusterEntry("https://127.0.0.1:6443"), UserEntry()
     )
-    client = ApiClient(config, Credentials(), environment={})
+    client = ApiClient(config, Credentials(config=config))
 
     def call() -> bool:
         with client.new_abort() as abort:

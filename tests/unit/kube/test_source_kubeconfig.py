@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ import yaml
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.kube.kubeconfig import Impersonation, in_cluster, load_kubeconfig
 from ko_tui.backend.access.kube.kubeconfig_fields import KubeconfigError
+from ko_tui.backend.access.source import LoginError
 
 
 def config(name: str, *, server: str = "https://127.0.0.1:6443", **user: Any) -> dict[str, Any]:
@@ -45,10 +47,10 @@ def test_several_files_merge_and_the_first_to_name_something_wins(tmp_path: Path
     second = config("a", server="https://127.0.0.2:6443")
     third = config("b")
     paths = [write(tmp_path / str(i), c) for i, c in enumerate((first, second, third))]
-    env = {"KUBECONFIG": ":".join(["", str(tmp_path / "missing"), *map(str, paths), ""])}
+    env = {"KUBECONFIG": ":".join(["", os.devnull, str(tmp_path / "missing"), *map(str, paths), ""])}
     merged = load_kubeconfig(None, env)
     assert merged.current == "a"  # of the second file: the first names none
-    assert merged.clusters["a"].server == "https://127.0.0.1:6443"
+    assert merged.target().cluster.server == "https://127.0.0.1:6443"
     assert [(name, merged.target(name).namespace) for name in merged.contexts] == [
         ("a", "ns-a"),
         ("b", "ns-b"),
@@ -59,12 +61,10 @@ def test_relative_paths_belong_to_the_file_that_holds_them(tmp_path: Path) -> No
     content = config("a", **{"client-certificate": "crt.pem", "client-key": "crt.pem", "tokenFile": "token"})
     content["clusters"][0]["cluster"]["certificate-authority"] = "pki/ca.pem"
     path = write(tmp_path / "deep" / "config", content)
-    write(tmp_path / "deep" / "crt.pem", "CERT")
-    write(tmp_path / "deep" / "pki" / "ca.pem", "CA")
     other = write(tmp_path / "other", config("b"))
     target = load_kubeconfig(None, {"KUBECONFIG": f"{other}:{path}"}).target("a")
-    assert target.cluster.authority() == b"CA"
-    assert target.user.certificate_and_key() == (b"CERT", b"CERT")
+    assert target.cluster.certificate_authority == str(tmp_path / "deep" / "pki" / "ca.pem")
+    assert target.user.client_certificate == target.user.client_key == str(tmp_path / "deep" / "crt.pem")
     assert target.user.token_file == str(tmp_path / "deep" / "token")
 
 
@@ -72,18 +72,18 @@ def test_relative_paths_belong_to_the_file_that_holds_them(tmp_path: Path) -> No
     ("content", "what"),
     [
         ("a: [", "not valid YAML"),
-        ("- a", "Expected object"),
-        ("clusters: 5", "Expected array, got int at clusters"),
-        ("users: [{user: {as-groups: hunter2}}]", r"users\[0\].user.as-groups"),
-        ("clusters: [{cluster: {insecure-skip-tls-verify: 'false'}}]", "Expected bool"),
+        ("- a", "not a valid kubeconfig"),
+        ("clusters: 5", "not a valid kubeconfig"),
+        (config("a", **{"as-groups": "hunter2"}), "Expected array, got str at as-groups"),
         ("contexts: [{name: a, context: x}]", "Expected object"),
+        ("# a comment", "missing or empty"),
         ("", "missing or empty"),
     ],
 )
-def test_a_file_that_is_no_kubeconfig_is_a_clear_error(tmp_path: Path, content: str, what: str) -> None:
+def test_a_file_that_is_no_kubeconfig_is_a_clear_error(tmp_path: Path, content: object, what: str) -> None:
     path = write(tmp_path / "c", content)
     with pytest.raises(KubeconfigError, match=what) as caught:
-        load_kubeconfig(str(path), {})
+        load_kubeconfig(str(path), {}).target("a")
     assert "hunter2" not in str(caught.value)
 
 
@@ -118,7 +118,7 @@ def test_in_cluster_is_the_last_resort(tmp_path: Path) -> None:
     assert found is not None
     target = found.target()
     assert (target.cluster.server, target.namespace) == ("https://[fd00::1]:443", "kube-system")
-    assert target.cluster.authority() == b"CA"
+    assert target.cluster.certificate_authority == str(account / "ca.crt")
     assert in_cluster({}, account) is None
     assert in_cluster(env, tmp_path / "nowhere") is None
 
@@ -159,6 +159,6 @@ def test_opening_connects_to_nothing_and_says_who_we_are(tmp_path: Path) -> None
 def test_a_proxy_of_an_unknown_kind_is_a_clear_error(tmp_path: Path) -> None:
     content = config("a")
     content["clusters"][0]["cluster"]["proxy-url"] = "ftp://user:secret@127.0.0.1:1"
-    with pytest.raises(KubeconfigError, match="proxy-url must start with") as caught:
-        open_live(str(write(tmp_path / "c", content)), environment={})
+    with pytest.raises(LoginError, match="Unsupported proxy type") as caught:
+        open_live(str(write(tmp_path / "c", content)), environment={}).log_in()
     assert "secret" not in str(caught.value)

@@ -62,6 +62,6 @@ def test_a_command_prints_one_line(words: str, tmp_path: Path, capsys: pytest.Ca
 
 
 def test_one_module_reads_yaml() -> None:
-    reads = re.compile(r"yaml\.(\w*load\w*|compose\w*|decode)\(|load_kube_config|from yaml import")
+    reads = re.compile(r"yaml\.(\w*load\w*|compose\w*|decode)\(|from yaml import")
     modules = Path(ko_tui.__file__).parent.rglob("*.py")
     assert [path.name for path in modules if reads.search(path.read_text())] == ["yaml_reader.py"]

@@ -1,33 +1,43 @@
-"""Credential plugins: ``users[].user.exec`` of a kubeconfig (Kubernetes reference, "Client Authentication")."""
+"""Credential plugins: ``users[].user.exec`` of a kubeconfig (Kubernetes reference, "Client Authentication").
+
+The package ``kubernetes`` runs the first login on a terminal. It has no limits, cannot be cancelled, and always takes
+the terminal, so every other run is a :class:`PluginProcess`.
+"""
 
 from __future__ import annotations
 
+import base64
 import math
 import os
 import signal
+import sys
+from contextlib import redirect_stdout
 from datetime import datetime
 from pathlib import Path
 from typing import Annotated, Any
 
 import msgspec
+from kubernetes.config import ConfigException
+from kubernetes.config.exec_provider import ExecProvider
+from kubernetes.config.kube_config import ConfigNode
+from msgspec.structs import replace
 
+from ko_tui.backend.access.kube.api_errors import JSON_ERRORS
 from ko_tui.backend.access.kube.credentials import RETRY_S, Credentials
-from ko_tui.backend.access.kube.identity import Identity, bearer
-from ko_tui.backend.access.kube.kubeconfig import ContextConfig
-from ko_tui.backend.access.kube.kubeconfig_fields import PLUGIN_API, ClusterEntry, Plugin
-from ko_tui.backend.access.kube.plugin_process import OUTPUT_LIMIT, STDIN, PluginProcess
+from ko_tui.backend.access.kube.identity import Identity, load_identity
+from ko_tui.backend.access.kube.kubeconfig_fields import ClusterEntry, KubeconfigError, Plugin, UserEntry
+from ko_tui.backend.access.kube.plugin_process import OUTPUT_LIMIT, STDERR, STDIN, PluginProcess, find_program
 from ko_tui.backend.access.source import LoginError
-from ko_tui.errors import UsageError, reason_of
+from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
-from ko_tui.util.decoders import convert
-from ko_tui.util.go_yaml import GoLoader
+from ko_tui.util.decoders import convert, json_decoder
 from ko_tui.util.login import LoginTerminal
 from ko_tui.util.regex import regex
-from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
 UNATTENDED_S = 30.0
 ATTENDED_S = 900.0  # a device code is usually valid for up to 15 minutes
 MESSAGE_SHOWN = 500  # characters
+_EXTENSION = "client.authentication.k8s.io/exec"
 _CONTROL_SEQUENCE = regex(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
@@ -47,7 +57,6 @@ class _ExecCredential(msgspec.Struct, rename="camel"):
 class PluginCredentials(Credentials, eq=False):
     """Credentials from a plugin, cached until they expire. ``timeout`` applies where no user can log in."""
 
-    _config: ContextConfig
     _plugin: Plugin
     timeout: float = UNATTENDED_S
     _has_prompted: bool = False
@@ -56,13 +65,13 @@ class PluginCredentials(Credentials, eq=False):
 
     def renew(self, refused: Identity) -> bool:
         with self._lock:
-            if refused is not self._identity:
+            if refused is not self.current:
                 return True  # the plugin has run since, even if it printed the same token
             never_worked = refused is self._renewed and refused is not self.accepted
             if never_worked and self.clock() < self._renewed_at + RETRY_S:
                 return False  # otherwise each request would start another login
             super().renew(refused)
-            self._renewed = self._identity
+            self._renewed = self.current
             self._renewed_at = self.clock()
             return True
 
@@ -70,21 +79,27 @@ class PluginCredentials(Credentials, eq=False):
         return math.inf if self._has_prompted else super()._retry_delay()
 
     def _obtain(self) -> tuple[Identity, float]:
-        status = self._parse_status(self._run())
-        certificate = (status.client_certificate_data or "").encode()
-        key = (status.client_key_data or "").encode()
+        status = self._run()
+        certificate = base64.b64encode((status.client_certificate_data or "").encode()).decode()
+        key = base64.b64encode((status.client_key_data or "").encode()).decode()
         if bool(certificate) != bool(key):
             raise self._error(tr("printed only one of a certificate and its key."))
         if not (status.token or certificate):
             raise self._error(tr("printed neither a token nor a certificate with its key."))
+        user = UserEntry(token=status.token or "", client_certificate_data=certificate, client_key_data=key)
+        try:
+            identity = load_identity(self.config.cluster, user)
+        except (
+            KubeconfigError
+        ) as error:  # as a failed login, so that the next request does not run the plugin again
+            raise LoginError(error.what, error.next_step) from None
         expiry = status.expiration_timestamp
-        identity = Identity(bearer(status.token or ""), certificate, key)
         if expiry is None or expiry.year == 1:  # Go's zero time
             return identity, math.inf
         return identity, expiry.timestamp()
 
-    def _run(self) -> bytes:
-        """Run the plugin and return its standard output."""
+    def _run(self) -> _Status:
+        """Run the plugin and return the credentials that it prints. Raises LoginError."""
         plugin = self._plugin
         terminal = LoginTerminal.current
         is_interactive = terminal is not None and os.isatty(STDIN) and plugin.interactive_mode != "Never"
@@ -93,12 +108,15 @@ class PluginCredentials(Credentials, eq=False):
                 tr("needs a terminal (interactiveMode: Always), and cannot prompt here."),
                 tr("To log in, start ko-tui again from a shell."),
             )
-        seconds = self.timeout if terminal is None else ATTENDED_S
-        process = PluginProcess(
-            (plugin.command, *plugin.args), seconds, self._closed, is_interactive=is_interactive
-        )
+        is_first_on_terminal = self.current is None and is_interactive and os.isatty(STDERR)
         try:
-            process.run(self._environment(is_interactive=is_interactive), terminal)
+            provider = _exec_provider(plugin, self.config.cluster)
+            if terminal and not terminal.has_screen and is_first_on_terminal:
+                return self._run_by_package(provider, terminal)
+            return self._run_with_limits(provider, terminal, is_interactive=is_interactive)
+        except (ConfigException, *JSON_ERRORS, TypeError) as error:
+            reason = reason_of(error).removeprefix("exec: ")
+            raise self._error(tr("printed an invalid ExecCredential: {error}.", error=reason)) from None
         except (OSError, ValueError) as error:
             raise self._error(
                 tr(
@@ -108,28 +126,27 @@ class PluginCredentials(Credentials, eq=False):
                 ),
                 plugin.install_hint.strip() or tr("Install it, or correct exec.command in the kubeconfig."),
             ) from None
+
+    def _run_by_package(self, provider: ExecProvider, terminal: LoginTerminal) -> _Status:
+        printed = []
+        try:
+            # The package shows prompts and login URLs only if standard output is a terminal, so not before a pipe.
+            with redirect_stdout(sys.stderr):
+                terminal.lend(lambda: printed.append(provider.run()))
+        except AttributeError:  # kubernetes 37 raises this if a plugin fails on a terminal
+            raise self._error(tr("exited with an error.")) from None
+        return convert(printed[0], _Status)
+
+    def _run_with_limits(
+        self, provider: ExecProvider, terminal: LoginTerminal | None, *, is_interactive: bool
+    ) -> _Status:
+        seconds = self.timeout if terminal is None else ATTENDED_S
+        process = PluginProcess(provider.args, seconds, self._closed, is_interactive=is_interactive)
+        process.run(_environment(provider, is_interactive=is_interactive), terminal)
         self._has_prompted = process.has_prompted
         if process.status != 0:
             raise self._error(_describe_failure(process, seconds))
-        return bytes(process.stdout)
-
-    def _environment(self, *, is_interactive: bool) -> dict[str, str]:
-        spec: dict[str, Any] = {"interactive": is_interactive}
-        if self._plugin.provide_cluster_info:
-            spec["cluster"] = _cluster_info(self._config.cluster)
-        request = {"kind": "ExecCredential", "apiVersion": self._plugin.api_version, "spec": spec}
-        variables = {variable.name: variable.value for variable in self._plugin.env}
-        return {**os.environ, **variables, "KUBERNETES_EXEC_INFO": msgspec.json.encode(request).decode()}
-
-    def _parse_status(self, output: bytes) -> _Status:
-        """Return the status of the ExecCredential that the plugin printed, as JSON or YAML."""
-        try:
-            document = next(iter(read_yaml(output.strip(), "", GoLoader)), None)
-            credential = convert(document, _ExecCredential)
-        except msgspec.ValidationError as error:
-            raise self._error(tr("printed an invalid ExecCredential: {error}.", error=error)) from None
-        except (YAMLError, UsageError):
-            raise self._error(tr("did not print an ExecCredential.")) from None
+        credential = json_decoder(_ExecCredential).decode(process.stdout)
         if (credential.kind, credential.api_version) != ("ExecCredential", self._plugin.api_version):
             raise self._error(
                 tr(
@@ -146,11 +163,11 @@ class PluginCredentials(Credentials, eq=False):
             tr(
                 "The credential plugin {name} of user {user_name!r} {problem}",
                 name=Path(self._plugin.command).name,
-                user_name=self._config.user_name,
+                user_name=self.config.user_name,
                 problem=problem,
             ),
             next_step or _login_advice(),
-            title=tr("The login has expired") if self._identity else "",
+            title=tr("The login has expired") if self.current else "",
         )
 
 
@@ -179,15 +196,17 @@ def _describe_failure(process: PluginProcess, seconds: float) -> str:
     return f"{ending}: {message}." if message else f"{ending}."
 
 
-def _cluster_info(cluster: ClusterEntry) -> dict[str, Any]:
-    """Return ``spec.cluster`` of an ExecCredential."""
-    info = {
-        "server": cluster.server,
-        "tls-server-name": cluster.tls_server_name,
-        "insecure-skip-tls-verify": cluster.insecure_skip_tls_verify,
-        "certificate-authority-data": bytes(cluster.authority()),
-        "proxy-url": cluster.proxy_url,
-        "disable-compression": cluster.disable_compression,
-    }
-    settings = (entry.extension for entry in cluster.extensions if entry.name == f"{PLUGIN_API}/exec")
-    return {name: value for name, value in info.items() if value} | {"config": next(settings, None)}
+def _exec_provider(plugin: Plugin, cluster: ClusterEntry) -> ExecProvider:
+    """Return the package's runner, which has the arguments and the environment. Raises FileNotFoundError."""
+    fields = msgspec.to_builtins(replace(plugin, command=find_program(plugin.command)))
+    settings = next((entry.extension for entry in cluster.extensions if entry.name == _EXTENSION), None)
+    info = msgspec.to_builtins(replace(cluster, extensions=[])) | {"config": msgspec.to_builtins(settings)}
+    return ExecProvider(ConfigNode("exec", fields), None, ConfigNode("cluster", info))
+
+
+def _environment(provider: ExecProvider, *, is_interactive: bool) -> dict[str, str]:
+    spec: dict[str, Any] = {"interactive": is_interactive}
+    if provider.cluster:
+        spec["cluster"] = provider.cluster.value
+    request = {"kind": "ExecCredential", "apiVersion": provider.api_version, "spec": spec}
+    return {**provider.env, "KUBERNETES_EXEC_INFO": msgspec.json.encode(request).decode()}
