@@ -45,12 +45,13 @@ def test_the_rule_of_a_firewall_is_saved_and_redacted(
 ) -> None:
     plain = tmp_path / "plain.kosnap"
     redacted = tmp_path / "redacted.kosnap"
-    rule = (
-        f"INPUT -s 10.16.0.8/29 -p tcp --dport 9100 -m comment --comment '{PLANTED}rule 908172635445' -j DROP"
-    )
+    comment = f"{PLANTED}rule 908172635445 pw=admin1234"
+    rule = f"INPUT -s 10.16.0.8/29 -p tcp --dport 9100 -m comment --comment '{comment}' -j DROP"
     running_lab.cluster.shell(WORKER, f"iptables-nft -A {rule}").check_returncode()
     try:
-        with nft_rule(running_lab, CONTROL, "inet", "input", "tcp dport 9 drop"):
+        with nft_rule(
+            running_lab, CONTROL, "inet", "input", 'tcp dport 9 log prefix "user4821" drop comment "root4821"'
+        ):
             connection = f"--connection=client node/{WORKER} tcp 9100"
             assert line(running_lab, "snapshot", "save", str(plain), connection).status == 0
     finally:
@@ -58,7 +59,7 @@ def test_the_rule_of_a_firewall_is_saved_and_redacted(
     redact(plain, redacted)
     assert replay(plain).reason == replay(redacted).reason == "kernel.firewall"
     assert leaks(plain, redacted) == []
-    for private in ("908172635445", f"{PLANTED}table".encode().hex()):
+    for private in ("908172635445", "admin1234", "root4821", "user4821", f"{PLANTED}table".encode().hex()):
         assert private in all_text(plain) and private not in all_text(redacted)
 
 

@@ -1,5 +1,5 @@
 """Redact a snapshot: keep what is known to be public, and replace or leave out everything else.
 
-``copy`` reads one archive and writes another. ``objects``, ``databases`` and ``outputs`` decide what is left out. They
-pass every other string to ``text``, which replaces its ``addresses`` and each word that is not in the ``vocabulary``.
+``copy`` reads one archive and writes another. ``objects``, ``databases`` and ``outputs`` leave out unknown fields and
+``free_text``. They pass the rest to ``text``, which replaces ``addresses`` and the words outside the ``vocabulary``.
 """

@@ -39,7 +39,14 @@ from ko_tui.backend.commands.snapshot.redaction.objects import (
     redact_definition,
     redact_object,
 )
-from ko_tui.backend.commands.snapshot.redaction.outputs import LineRedactor, is_log, line_redactor, raft_ids
+from ko_tui.backend.commands.snapshot.redaction.outputs import (
+    LineRedactor,
+    has_multiline_texts,
+    is_log,
+    line_redactor,
+    raft_ids,
+    redact_message,
+)
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.model.database_log.files import content_argv, size_argv
 from ko_tui.backend.network.writers.egress_gateways import egress_group_name
@@ -109,10 +116,12 @@ class _Copier:
             yield from (_Part(run.out, redact_rows, is_compressed=True) for run in histories)
         for run in sorted(self._runs, key=lambda run: is_log(run.argv)):
             if run.argv not in map(content_argv, _DATABASES):
-                redact = partial(self._redact_lines, line_redactor(run.argv))
+                redact = partial(
+                    self._redact_lines, line_redactor(run.argv), is_one_line=has_multiline_texts(run.argv)
+                )
                 # A megaflow has prefixes of any length. To keep them all as networks would leave addresses unchanged.
                 yield _Part(run.out, redact, has_networks="ofproto/trace" not in run.argv)
-            yield _Part(run.err, partial(self._redact_lines, TextRedactor.text))
+            yield _Part(run.err, partial(self._redact_lines, redact_message))
 
     @contextmanager
     def _open(self, part: _Part) -> Iterator[BinaryIO]:
@@ -176,11 +185,14 @@ class _Copier:
                 self._names[key] = self._redactor.text(key)
         yield b"]"
 
-    def _redact_lines(self, redact: LineRedactor, content: BinaryIO) -> Iterator[bytes]:
-        for line in content:
+    def _redact_lines(
+        self, redact: LineRedactor, content: BinaryIO, is_one_line: bool = False
+    ) -> Iterator[bytes]:
+        lines = [content.read()] if is_one_line else content
+        for line in lines:
             check_cancelled()
-            text, line_break, _ = line.partition(b"\n")
-            yield redact(self._redactor, text.decode(errors="replace")).encode() + line_break
+            text = line.removesuffix(b"\n")
+            yield redact(self._redactor, text.decode(errors="replace")).encode() + line[len(text) :]
 
     def _finish(self) -> SnapshotManifest:
         text = self._redactor.text

@@ -9,6 +9,11 @@ import msgspec
 from msgspec import Raw
 
 from ko_tui.backend.access.progress import check_cancelled
+from ko_tui.backend.commands.snapshot.redaction.free_text import (
+    QUOTED,
+    shareable_name,
+    shareable_value,
+)
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.commands.snapshot.redaction.vocabulary import public_list
 from ko_tui.ovn.ovsdb.database import NULL, RAW_OBJECT
@@ -17,13 +22,13 @@ from ko_tui.ovn.ovsdb.writer import file_record
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
-QUOTED = r'"(?>(?:[^"\\]|\\.)*)"'
 SETTINGS_COLUMNS = ("external_ids", "options", "other_config")
 """The maps in which any program can keep its own settings and notes."""
+SWITCH_VALUES = ("", "true", "false")
 _RAFT_DATA = ("prev_data", "data")
 _RAFT_POSITIONS = ("term", "index", "prev_term", "prev_index", "commit_index")
 _MAX_ACL_NAME = 63  # ovn-nb(5)
-_PROGRAM = regex(r"[\w-]*")
+_PROGRAM = regex(r"(?:ovn|ovs|ovsdb|kube-ovn)(?:-[a-z]+)+")
 # The groups are kept: a quoted string, or the delimiters of a comment (ovn-sb(5)).
 _COMMENT = regex(rf"({QUOTED})|(//).*|(/\*)(?:.*?(\*/)|.*)")
 _ADDRESS_BITS = regex(r"((?:ip[46]\.(?:src|dst)|arp\.[st]pa)\[[\d.]+\] *[=!<>]=? *)(?:\{[^}]*\}|[\w.:/]+)")
@@ -66,8 +71,10 @@ def _redact_transaction(redactor: TextRedactor, body: bytes | Raw) -> bytes:
 
 
 def _redact_comment(redactor: TextRedactor, comment: str) -> str:
-    """Return a transaction's comment with only the name of its program. The rest is a command line or free text."""
-    name = _PROGRAM.findall(comment)[0]
+    """Return a transaction's comment with only the name of a known program. The rest is a command line or free text."""
+    name = comment.partition(" ")[0].removesuffix(":")
+    if not _PROGRAM.fullmatch(name):
+        return comment and redactor.words.opaque(comment)
     program = redactor.text(name)
     return program if comment == name else f"{program}: {program} {redactor.words.opaque(comment)}"
 
@@ -103,15 +110,16 @@ def redact_cell(redactor: TextRedactor, table: str, column: str, cell: Any) -> A
 def _redact_string(redactor: TextRedactor, table: str, column: str, text: str) -> str:
     if column == "match":
         text = shareable_match(redactor, text)
-    redacted = redactor.text(text, has_counters=table == "Logical_Flow")
+    redacted = redactor.text(shareable_value(redactor, column, text), has_counters=table == "Logical_Flow")
     return redacted[:_MAX_ACL_NAME] if (table, column) == ("ACL", "name") else redacted
 
 
 def redact_setting(redactor: TextRedactor, key: str, value: str) -> tuple[str, str]:
     """Return a redacted entry of one of the SETTINGS_COLUMNS. The value of an unknown key is replaced as a whole."""
-    if key in public_list("settings") or value in ("", "true", "false"):
-        return redactor.text(key), redactor.text(value, has_counters=value.isdecimal())
-    return redactor.text(key), redactor.words.opaque(value)
+    new_key = redactor.text(shareable_name(redactor, key))
+    if key in public_list("settings") or value in SWITCH_VALUES:
+        return new_key, redactor.text(shareable_value(redactor, key, value), has_counters=value.isdecimal())
+    return new_key, redactor.words.opaque(value)
 
 
 def shareable_match(redactor: TextRedactor, match: str) -> str:

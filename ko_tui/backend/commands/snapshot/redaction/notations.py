@@ -23,9 +23,9 @@ _PLAIN_IPV6 = _ipv6_pattern(":") + r"(?![0-9]*\.[0-9]+\.[0-9])"  # without an IP
 _IPV6_IN_NAME = r"(?=[2f][0-9a-f]{3}[-._][0-9a-f])" + any_of(*map(_ipv6_pattern, ("-", r"\.", "_")))
 IPV6 = any_of(_PLAIN_IPV6, _IPV6_IN_NAME)
 MAC = any_of(r"[0-9a-fA-F]{1,2}(?::[0-9a-fA-F]{1,2}){5}", r"[0-9a-fA-F]{2}(?:-[0-9a-fA-F]{2}){5}")
-_IP = any_of(r"[0-9]{1,3}(?:\.[0-9]{1,3}){3}", _PLAIN_IPV6)
-_NETWORK = regex(rf"(?<![0-9A-Za-z])({_IP})/({_IP}|[0-9]+)")
-_RANGE = regex(rf"(?<![0-9A-Za-z])({_IP})(?:\.\.|-)({_IP})")
+IP = any_of(r"[0-9]{1,3}(?:\.[0-9]{1,3}){3}", _PLAIN_IPV6)
+_NETWORK = regex(rf"(?<![0-9A-Za-z])({IP})/({IP}|[0-9]+)")
+_RANGE = regex(rf"(?<![0-9A-Za-z])({IP})(?:\.\.|-)({IP})")
 _NUMBERS = regex(r"(?<![0-9])[0-9]{1,3}(?:[-._][0-9]{1,3}){2,}(?![0-9])")
 _EVENLY_SEPARATED = [regex(rf"[0-9]+(?:[{separator}][0-9]+){{3,}}") for separator in ".-_"]
 _SEPARATOR = regex(r"([-._:])")

@@ -6,7 +6,8 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from ko_tui.backend.commands.snapshot.redaction.databases import shareable_match
+from ko_tui.backend.commands.snapshot.redaction.databases import SWITCH_VALUES, shareable_match
+from ko_tui.backend.commands.snapshot.redaction.free_text import shareable_value
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.commands.snapshot.redaction.vocabulary import public_list
 from ko_tui.backend.model.facts.controller_flags import ControllerFlags
@@ -34,28 +35,30 @@ def redact_object(redactor: TextRedactor, value: Any, field: str = "") -> Any:
 def _redact_fields(redactor: TextRedactor, fields: Mapping[str, Any], parent: str) -> dict[str, Any]:
     redacted = {}
     for key, value in fields.items():
-        if _has_free_key(parent, key, value):
+        if parent == "annotations":
+            if _KNOWN_ANNOTATION.match(key):
+                redacted[redactor.text(key)] = _redact_annotation(redactor, key, value)
+        elif parent in _LABEL_MAPS and isinstance(value, str):
             redacted[redactor.text(key)] = redact_object(redactor, value)
-        elif parent != "annotations" and key in public_list("fields"):
+        elif key in public_list("fields"):
             redacted[key] = redact_object(redactor, value, key)
     return redacted
 
 
-def _has_free_key(parent: str, key: str, value: Any) -> bool:
-    """Return whether an entry is a label, or an annotation that is kept."""
-    if parent == "annotations":
-        return _KNOWN_ANNOTATION.match(key) is not None
-    return parent in _LABEL_MAPS and isinstance(value, str)
+def _redact_annotation(redactor: TextRedactor, key: str, value: Any) -> Any:
+    name = key.partition("/")[2].partition(".")[0]  # an interface can follow the dot
+    is_known = name in public_list("annotations") or value in SWITCH_VALUES
+    return redact_object(redactor, value, name) if is_known else redactor.words.opaque(str(value))
 
 
 def _redact_string(redactor: TextRedactor, text: str, field: str) -> str:
     if field in ("networkData", "networkDataBase64"):
         return "?"  # it only matters that a guest may have static settings
     if field == "match":
-        return redactor.text(shareable_match(redactor, text))
-    if (document := _embedded_json(text)) is not None:
+        text = shareable_match(redactor, text)
+    elif (document := _embedded_json(text)) is not None:
         return json.dumps(redact_object(redactor, document), separators=(",", ":"))
-    return redactor.text(text, has_counters=field == "resourceVersion")
+    return redactor.text(shareable_value(redactor, field, text), has_counters=field == "resourceVersion")
 
 
 def _embedded_json(text: str) -> Any:
@@ -80,4 +83,4 @@ def redact_definition(redactor: TextRedactor, value: Any) -> Any:
         return {redactor.text(key): redact_definition(redactor, value[key]) for key in used}
     if isinstance(value, list):
         return [redact_definition(redactor, item) for item in value]
-    return redactor.text(value) if isinstance(value, str) else value
+    return redactor.text(shareable_value(redactor, "", value)) if isinstance(value, str) else value

@@ -10,10 +10,17 @@ from functools import partial
 from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
 from ko_tui.backend.access.snapshot.archive import LOGS
 from ko_tui.backend.commands.snapshot.redaction.databases import (
-    QUOTED,
     SETTINGS_COLUMNS,
     redact_cell,
     redact_setting,
+    without_comments,
+)
+from ko_tui.backend.commands.snapshot.redaction.free_text import (
+    QUOTED,
+    shareable_message,
+    shareable_name,
+    with_known_comments,
+    with_shareable_strings,
 )
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.model.facts.certificates import DATE_LINE
@@ -25,7 +32,11 @@ LineRedactor = Callable[[TextRedactor, str], str]
 _ATOM = rf'{QUOTED}|[^\s",={{}}]+'
 _SETTING = regex(rf"({_ATOM})=({_ATOM})")
 _SETTINGS_LINE = regex(rf"( *(?:{any_of(*SETTINGS_COLUMNS)} *: )?)\{{(.*)\}}")
-_FIREWALL_TOOL = regex(r"ip6?tables\S*-save|nft|ipset")
+_FIREWALL_TOOL = regex(r"ip6?tables\S*|nft|ipset")
+_TRACE_STAGE = regex(r"^( *\d+\. .*?)(, priority \d+, uuid \w+)?$")
+_UNQUOTED_NAME = regex(
+    r"(^(?:switch|router) \S+ \(|^    port |LOG: ACL name=)(.*?)(?=\)?(?: \(aka .*)?$|, direction=)"
+)
 _RAFT_ID = regex(r"\b([0-9a-f]{4}) \(|ID: \w+ \(([0-9a-f]{8})-|(?:->|<-|: )([0-9a-f]{4})\b")
 
 _NUMBER = r"(?:0x[0-9a-f]+|0)"
@@ -54,17 +65,40 @@ def raft_ids(status: str) -> list[str]:
     return ["".join(groups) for groups in _RAFT_ID.findall(status)]
 
 
+def has_multiline_texts(argv: Sequence[str]) -> bool:
+    """Return whether a comment in a command's output can have line breaks. The output then counts as one line."""
+    return "ip" in argv or any(map(_FIREWALL_TOOL.fullmatch, argv))
+
+
 def line_redactor(argv: Sequence[str]) -> LineRedactor:
     """Return the function that redacts a line of a command's output, without its line break."""
-    if is_log(argv) or any(map(_FIREWALL_TOOL.fullmatch, argv)):  # a number in a comment is not a counter
-        return TextRedactor.text
+    if is_log(argv):
+        return redact_message
+    if any(map(_FIREWALL_TOOL.fullmatch, argv)):
+        return _redact_rules
     if "openssl" in argv:
         return _redact_dates
     if LIST_NFT_TABLES[-1] in argv:
         return _redact_nft_tables
     if "ovs-ofctl" in argv or "ofproto/trace" in argv:
         return _redact_openflow
-    return _redact_vsctl if "ovs-vsctl" in argv else _redact_status
+    return _redact_vsctl if "ovs-vsctl" in argv else _redact_listing
+
+
+def redact_message(redactor: TextRedactor, line: str) -> str:
+    """Return a redacted line of a log or of stderr."""
+    return redactor.text(shareable_message(redactor, line))
+
+
+def _redact_rules(redactor: TextRedactor, rules: str) -> str:
+    return redactor.text(with_known_comments(redactor, rules))
+
+
+def _redact_listing(redactor: TextRedactor, line: str) -> str:
+    line = with_known_comments(redactor, line)
+    line = _TRACE_STAGE.sub(lambda stage: without_comments(stage[1]) + (stage[2] or ""), line)
+    line = _UNQUOTED_NAME.sub(lambda name: name[1] + shareable_name(redactor, name[2]), line)
+    return _redact_status(redactor, with_shareable_strings(redactor, line))
 
 
 def _redact_status(redactor: TextRedactor, line: str) -> str:
@@ -88,7 +122,8 @@ def _redact_vsctl(redactor: TextRedactor, line: str) -> str:
     if settings := _SETTINGS_LINE.fullmatch(line):
         pairs = [_redact_printed_setting(redactor, *pair) for pair in _SETTING.findall(settings[2])]
         return f"{settings[1]}{{{', '.join(pairs)}}}"
-    return _redact_status(redactor, line)
+    is_error = line.lstrip().startswith("error")
+    return redact_message(redactor, line) if is_error else _redact_listing(redactor, line)
 
 
 def _redact_json_table(redactor: TextRedactor, line: str) -> str:

@@ -22,6 +22,7 @@ _CAMEL_CASE_PART = regex(r"[A-Z]{2,}(?![a-z])|[A-Z]?[a-z]+|.")
 _HEX = regex(r"(?=.*[0-9])[0-9a-f]{4,}")
 _CONSONANTS_AND_VOWELS = ("bdjklmnrstvw", "aeiou")
 _ATTEMPTS_PER_LENGTH = 20
+_PLACEHOLDER = "not-recorded-"
 
 
 class Pseudonyms:
@@ -62,7 +63,11 @@ class Pseudonyms:
 
     def opaque(self, text: str) -> str:
         """Return a replacement for a whole text that shows neither its words nor its length."""
-        return "not-recorded-" + self._replacement(f" {text}", shape="sample")
+        return _PLACEHOLDER + self._replacement(f" {text}", shape="sample")
+
+    def is_opaque(self, text: str) -> bool:
+        """Return whether a text is a result of :meth:`opaque`."""
+        return text.startswith(_PLACEHOLDER) and text.removeprefix(_PLACEHOLDER) in self._used
 
     def _replacement(self, key: str, shape: str) -> str:
         if key not in self._replacements:

@@ -21,7 +21,8 @@ _VALUES = {
     "part_of_address": r"[0-9a-fA-F]{2,4}(?::[0-9a-fA-F]{1,4}){3,}(?!\.\d)",
     "grouped_number": r"[0-9a-fA-F]{4}(?:[-.][0-9a-fA-F]{4}){2,}",  # an account, or a MAC address on a switch
 }
-_VALUE = regex(rf"(?<![0-9A-Za-z]){any_of(*named_groups(_VALUES))}(?![0-9A-Za-z])", re.ASCII)
+VALUE = rf"(?<![0-9A-Za-z]){any_of(*named_groups(_VALUES))}(?![0-9A-Za-z])"
+_VALUE = regex(VALUE, re.ASCII)
 _WORD = regex(r"(?:[0-9A-Za-z]|[^\x00-\x7f])+")
 # A token is what lies between spaces, quotes, brackets, and the escapes of quoted strings. No address spans two.
 _TOKEN = regex(r"\\(?:[\\nrt]|u00[0-7][0-9a-f])|[^\s,;=(){}\[\]\"'|\\]+", re.ASCII)
@@ -29,6 +30,7 @@ _DECIMAL = regex(r"[0-9]{8,39}")
 _COUNTER = regex(r"(?:[A-Za-z_-]+:)?([0-9]+)(?:\.[0-9]{3}s)?")
 # The random UUIDs of rows, objects and Raft. Others can identify an account or a machine.
 _RANDOM_UUID = regex(rf'"({_UUID})":(?:\{{|null)|"(?:uid|eid|server_id|cluster_id)":"({_UUID})"')
+_NAME = regex(r'"name(?:space)?":"([a-z0-9.-]+)"')
 _SMALLEST_ADDRESS = 1 << 24
 _MAX_FLAGS = 3
 _CACHED_TOKENS = 200_000
@@ -41,12 +43,17 @@ class TextRedactor:
         self.words = Pseudonyms(random)
         self.addresses = AddressNotations(random)
         self.has_altered_match = False  # whether a rule now matches other packets
+        self.names: set[str] = set()  # of objects and their parts, which comments and messages can mention
+        self.name_words: set[str] = set()
         self._survey_token = lru_cache(_CACHED_TOKENS)(self._add_addresses)
         self._token = lru_cache(_CACHED_TOKENS)(self._redact_token)
 
     def survey(self, text: str, *, has_networks: bool = True) -> None:
-        """Record the addresses, ranges and random UUIDs in a part of the snapshot."""
+        """Record the names, addresses, ranges and random UUIDs in a part of the snapshot."""
         self.words.keep((row or other)[:8] for row, other in _RANDOM_UUID.findall(text))
+        names = set(_NAME.findall(text))
+        self.names |= names
+        self.name_words.update(_WORD.findall(" ".join(names)))
         for token in set(_TOKEN.findall(text)):
             self._survey_token(token, has_networks)
 
@@ -74,7 +81,7 @@ class TextRedactor:
         return self._token(token)
 
     def _redact_token(self, token: str) -> str:
-        if token.startswith("\\"):
+        if token.startswith("\\") or self.words.is_opaque(token):
             return token
         if _DECIMAL.fullmatch(token) and (address := self.addresses.number(int(token))) is not None:
             self.words.assign(token, str(address))

@@ -17,7 +17,8 @@ _WORD = regex(r"[a-z0-9]+")
 @cache
 def public_list(name: str) -> frozenset[str]:
     """Return a list of ``public_words.toml``."""
-    return frozenset(load_toml(Path(__file__).with_name("public_words.toml"))[name].split())
+    entries = load_toml(Path(__file__).with_name("public_words.toml"))[name]
+    return frozenset(entries.split() if isinstance(entries, str) else entries)
 
 
 @cache
