@@ -9,8 +9,12 @@ from string import Formatter
 
 from ko_tui.util.regex import regex
 
-# A command runs to the end of its sentence or clause.
-_OPEN_COMMAND = regex(r"\b(?:kubectl|ko-tui|conntrack -D) (?>(?:(?![.:;)] |[。：；，）]).)*)$")
+_PROGRAM = (
+    r"kubectl|ko-tui|conntrack -D|ethtool|ovs-vsctl"
+    r"|(?:ip|tc)(?: -s)* (?:link|neigh|route|qdisc|filter(?= show))"
+)
+# A command runs to the end of its sentence or clause. A dot after a space is an argument.
+_OPEN_COMMAND = regex(rf"\b(?:{_PROGRAM}) (?>(?:(?!(?<! )[.:;)] |[。：；，）]).)*)$")
 _WIDE_PUNCTUATION = (("\u3000", "\u303f"), ("\uff01", "\uff5e"), ("\u2018", "\u201d"))
 
 

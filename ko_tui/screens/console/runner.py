@@ -144,7 +144,7 @@ class ToolRunner:
         effects: list[Line] = [
             [(tr("This will change the cluster, {where}:", where=where), "warn")],
             BLANK,
-            [(visible(" ".join(call.argv)), "strong")],
+            [(visible(shlex.join(call.argv)), "strong")],
         ]
         self._screen.view.show_text(tr("No changes were made."))  # stays if the dialog is cancelled
         confirm_change(

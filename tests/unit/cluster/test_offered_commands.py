@@ -46,6 +46,12 @@ def test_a_name_in_a_saved_cluster(tmp_path: Path, capsys: pytest.CaptureFixture
         assert any(HOSTILE.partition("\n")[0] in word for word in shlex.split(command)), command
 
 
+def test_the_advice_to_record_a_probe(capsys: pytest.CaptureFixture[str]) -> None:
+    main(["--demo", "trace", "server", "web-1", "tcp", "9", "--probe"])
+    [command] = re.findall(r"ko-tui .*snapshot save.*", capsys.readouterr().err)
+    assert shlex.split(command)[-3:] == ["--connection", "server -> web-1:9 tcp", "--probe"]
+
+
 @pytest.mark.parametrize(
     ("template", "value", "shown"),
     [
@@ -53,6 +59,10 @@ def test_a_name_in_a_saved_cluster(tmp_path: Path, capsys: pytest.CaptureFixture
         ("See {name}: kubectl get pods", "a b", "See a b: kubectl get pods"),
         ("Run kubectl get pods. It shows {name}.", "a b", "Run kubectl get pods. It shows a b."),
         ("kubectl find 'ip=\"{name}\"'", "a'b", "kubectl find 'ip=\"a'\"'\"'b\"'"),
+        ("ko-tui vsctl n set Open_vSwitch . k={name}", "a;b", "ko-tui vsctl n set Open_vSwitch . k='a;b'"),
+        ("ip link set {name} up", "a;b", "ip link set 'a;b' up"),
+        ("tc -s qdisc show dev {name}", "a;b", "tc -s qdisc show dev 'a;b'"),
+        ("A tc filter in {name} drops it", "pod a", "A tc filter in pod a drops it"),
         ("kubectl get {name}", tr("a b"), "kubectl get a b"),
     ],
 )

@@ -65,7 +65,7 @@ def with_name_lookup(
     is_partial = lookup.whole.verdict is Verdict.PARTLY
     if is_partial:
         title = tr("The address is reachable, but {pod} reaches only some DNS servers.", pod=client.key)
-    command = cluster.options.add_cluster_flags(f"ko-tui trace {client.key} {server} udp 53")
+    command = cluster.options.command_line("trace", client.key, server, "udp", "53")
     advice = tr("Trace the lookup: {command}", command=command)
     if result.return_path is not None:
         result = replace(result, return_path=replace(result.return_path, next_steps=()))

@@ -65,8 +65,8 @@ class Resolution(NamedTuple):
         if trace.flows.verdict is not Verdict.DROPPED or trace.reason not in _FILTERED:
             return None
         cause = read_or(None, find_cause, trace, self.trace.model)
-        request = f"{trace.source.display_key} {trace.packet.ip_dst} {trace.packet.protocol}"
-        command = self.trace.model.cluster.options.add_cluster_flags(f"ko-tui trace {request}")
+        request = (trace.source.display_key, trace.packet.ip_dst, *str(trace.packet.protocol).split())
+        command = self.trace.model.cluster.options.command_line("trace", *request)
         title = tr(
             "{name} cannot resolve the MAC address of {address}: ARP or ND is blocked. {why}",
             name=trace.source.display_key,

@@ -15,7 +15,7 @@ from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit
-from ko_tui.backend.paths.trace.recorded import HOW_TO_RECORD, has_whole_path
+from ko_tui.backend.paths.trace.recorded import has_whole_path, how_to_record
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
@@ -32,7 +32,7 @@ def trace_requested_datapath(cluster: Cluster, result: TraceResult, cancel: Canc
     if not has_whole_path(cluster, result.plan):
         raise NoDatapathTrace(
             tr("ofproto/trace needs a live cluster, or a recording of this connection."),
-            tr(HOW_TO_RECORD, line=result.plan.request.line(), options=""),
+            how_to_record(result.plan),
         )
     trace = trace_datapath(cluster, result, cancel=cancel)
     if trace.findings and (why := why_outdated(result, trace)):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 
 from msgspec.structs import replace
@@ -11,14 +12,13 @@ from ko_tui.backend.access.recorded import ConnectionKey, RecordedConnection, Re
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 from ko_tui.errors import UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
 
 RECORDED = "recorded"
 RECORDED_FAILURE = "recorded.failure"
 RECORDED_DIFFERS = "recorded.differs"
 RECORDED_OUTDATED = "recorded.outdated"
-HOW_TO_RECORD = N_("Record it on the live cluster: ko-tui snapshot save FILE --connection '{line}'{options}")
 
 
 def connection_key(plan: TracePlan) -> ConnectionKey:
@@ -56,11 +56,17 @@ def recorded_packets(cluster: Cluster, plan: TracePlan) -> RecordedPackets:
     return replace(packets, probe=None)
 
 
+def how_to_record(plan: TracePlan, *options: str) -> str:
+    """Return the advice to save a snapshot with this connection."""
+    argv = ["ko-tui", "snapshot", "save", "FILE", "--connection", plan.request.line(), *options]
+    return tr("Record it on the live cluster: {command}", command=shlex.join(argv))
+
+
 def packets_not_recorded(plan: TracePlan) -> UsageError:
     """Return the error for a probe or a capture that a snapshot lacks."""
     return UsageError(
         tr("This snapshot has no packets of this connection."),
-        tr(HOW_TO_RECORD, line=plan.request.line(), options=" --probe"),
+        how_to_record(plan, "--probe"),
         title=tr("Not recorded"),
     )
 

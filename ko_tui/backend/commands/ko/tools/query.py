@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from typing import TYPE_CHECKING, ClassVar
 
 from ko_tui.backend.access.cluster.options import SessionOptions
@@ -58,7 +59,7 @@ class RunTool(Query[ToolResult], frozen=True):
 
         call = prepare_call(self.args, cluster.options.mode)
         if call.decision.writes:
-            frontend.confirm(" ".join(call.argv), target=call.node or call.tool.word)
+            frontend.confirm(shlex.join(call.argv), target=call.node or call.tool.word)
         run = run_tool(cluster, call, on_stdout=frontend.write, on_stderr=frontend.write_error, cancel=cancel)
         if run.exit_code == 0:
             return ToolResult(0, ok=True)
