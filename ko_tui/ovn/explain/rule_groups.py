@@ -12,7 +12,7 @@ from ko_tui.util.regex import regex
 R = TypeVar("R")
 
 MIN_GROUP = 3  # rules; fewer are easier to read one by one
-_TESTED_FIELD = regex(r"([\w.]+(?:\[[\d.]+\])?)(?: =|=)?$")
+_TESTED_FIELD = regex(r"(?<![\w.])([\w.]+(?:\[[\d.]+\])?)(?: =|=)?$")
 
 
 class RuleShape(NamedTuple):

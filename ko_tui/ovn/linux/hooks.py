@@ -18,8 +18,10 @@ from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.rules import UNKNOWN, BaseChain
 from ko_tui.ovn.linux.traversal import Traversal, Way, distinct
 from ko_tui.ovn.packet import is_address, split_port
+from ko_tui.ovn.work import limited_work, spend
 
 ALL_PRIORITIES = range(-(2**31), 2**31)
+MAX_HOOK_STEPS = 8_000_000  # the chains after NAT are passed once for each endpoint of a Service
 _CONNTRACK = -200
 _NAT_TARGETS = ("DNAT", "REDIRECT", "SNAT", "MASQUERADE")
 
@@ -60,7 +62,8 @@ def pass_hook(
     if hook.name != "FORWARD":  # the priorities of the chains for NAT only order them among themselves
         stages.append((hook.nat_priority, partial(_pass_nat, hook, nat_chains)))
     ways = [Way(variant, doubt=doubt) for variant, doubt in packet.variants()]
-    return _join_marks(_by_priority([stage for stage in stages if stage[0] in hook.priorities], ways))
+    with limited_work(hook.name, MAX_HOOK_STEPS):
+        return _join_marks(_by_priority([stage for stage in stages if stage[0] in hook.priorities], ways))
 
 
 def _by_priority(stages: Iterable[tuple[int, _Stage]], ways: list[Way]) -> list[Way]:
@@ -73,6 +76,7 @@ def _by_priority(stages: Iterable[tuple[int, _Stage]], ways: list[Way]) -> list[
 def _orders(stages: tuple[_Stage, ...]) -> Iterator[tuple[_Stage, ...]]:
     """Yield orders in which each three stages occur in all their permutations."""
     for start in range(len(stages)):
+        spend(len(stages))
         rotated = stages[start:] + stages[:start]
         yield from (rotated, rotated[::-1])
 

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from ko_tui.ovn.addresses import in_networks, parse_address, parse_network
 from ko_tui.ovn.linux.logic import all_hold, any_holds
 from ko_tui.ovn.linux.packet import KernelPacket
+from ko_tui.ovn.work import spend
 from ko_tui.util.regex import regex
 
 SET_TYPES = (
@@ -54,6 +55,7 @@ class IpSet(NamedTuple):
         key = [self._part(packet, *pair) for pair in zip(dimensions, sides, strict=False)]
         results = []
         for member in (*self.members.get(key[0], ()), *self.members.get("", ())):
+            spend(4 + len(member) // 64)
             parts, _, options = member.partition(" ")
             fits = all_hold(map(_fits, key, parts.split(",")))
             if fits is not False and not _has_only(options, MEMBER_OPTIONS):

@@ -13,6 +13,7 @@ from ko_tui.ovn.linux.rules import DROPS, BaseChain, Context, Rule, Statement, a
 from ko_tui.ovn.linux.targets import target_statement
 from ko_tui.ovn.linux.traversal import Traversal, Way
 from ko_tui.ovn.output.nat_rules import NatRule, read_rules
+from ko_tui.ovn.work import spend
 from ko_tui.util.regex import regex
 
 TRANSLATIONS = ("DNAT", "SNAT", "MASQUERADE")
@@ -22,7 +23,7 @@ _NAT_PRIORITIES = {"PREROUTING": -100, "OUTPUT": -100, "INPUT": 100, "POSTROUTIN
 _QUOTED = r'"(?:[^"\\]|\\.)*"'
 # The first word of a text may look like an option.
 _OPTION = regex(rf" (! )?(--?[\w-]+)((?:(?:(?<=comment)|(?<=prefix)) -\S*)?(?: +(?:{_QUOTED}|[^\s!-]\S*))*)")
-_LISTED_RULE = regex(rf'(-A \S+(?:{_QUOTED}|[^"])*?) -c (\d+) (\d+)( .*|)')
+_LISTED_RULE = regex(rf'(-A \S++(?:{_QUOTED}|[^"])*?) -c (\d+) (\d+)( .*|)')
 _ONE_DESTINATION = regex(r"(?:\S+ )?-A \S+ -d ([\d.]+(?=/32 )|[\da-f:]+(?=/128 ))")
 
 
@@ -45,6 +46,7 @@ class Table:
         """Return the rules of a chain, without those for another address; None if there is no such chain."""
         if chain not in self.policies:
             return None
+        spend(8 + len(self.lines.get(chain, ())) // 2)
         address = str(parse_address(destination))
         return [
             parse_rule(self.name, line)
@@ -119,6 +121,7 @@ def split_extensions(words: str) -> list[tuple[str, str, dict[str, str]]]:
 
 def parse_rule(table: str, line: str) -> Rule:
     """Return the rule in a line of iptables-save."""
+    spend(8 + len(line) // 8)
     counters, _, rest = line.partition("-A ")
     chain, _, words = rest.partition(" ")
     packets = counters.lstrip("[").partition(":")[0]
@@ -137,6 +140,7 @@ def translating_rule(rules: Sequence[NatRule], hook: str, packet: KernelPacket) 
     lines = [_saved_form(rule) for rule in rules]
 
     def chain(name: str, _destination: str) -> Sequence[Rule]:
+        spend(len(lines) // 8)
         return [parse_rule("nat", line) for line in lines if line.startswith(f"-A {name} ")]
 
     ways = Traversal(Context()).run(BaseChain(hook, chain), [Way(packet)])

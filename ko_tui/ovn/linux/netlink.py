@@ -74,7 +74,7 @@ def _table_message(family: str, name: str, *, is_dormant: bool) -> bytes:
 def _tables(reply: bytes, *, is_dormant: bool = False) -> Iterator[tuple[str, str]]:
     while len(reply) >= _HEADER.size:
         length, kind, family = _HEADER.unpack_from(reply)
-        if kind == _ERROR or length < _HEADER.size:
+        if kind == _ERROR or not _HEADER.size <= length <= len(reply):
             raise ValueError("NFT_MSG_GETTABLE")
         attributes = _attributes(reply[_HEADER.size : length])
         if kind == _NEW_TABLE and bool(int.from_bytes(attributes.get(2, b"")) & 1) is is_dormant:
@@ -82,6 +82,8 @@ def _tables(reply: bytes, *, is_dormant: bool = False) -> Iterator[tuple[str, st
                 raise ValueError("NFTA_TABLE_NAME")
             yield _FAMILIES.get(family, str(family)), attributes[1].rstrip(b"\0").decode(errors="replace")
         reply = reply[length:]
+    if reply:
+        raise ValueError("NFT_MSG_GETTABLE")
 
 
 def _attributes(data: bytes) -> dict[int, bytes]:

@@ -13,6 +13,7 @@ from ko_tui.ovn.linux.logic import all_hold
 from ko_tui.ovn.linux.nft_text import describe
 from ko_tui.ovn.linux.packet import KernelPacket, OwnerId, Symbol, in_range
 from ko_tui.ovn.linux.rules import Context
+from ko_tui.ovn.work import spend
 
 OPERATORS = {"&": operator.and_, "|": operator.or_, "^": operator.xor}
 _TCP_FLAGS = {"fin": 1, "syn": 2, "rst": 4, "psh": 8, "ack": 16, "urg": 32, "ecn": 64, "cwr": 128}
@@ -34,6 +35,7 @@ class Elements:
         self._by_word: dict[str, list[tuple[Any, Any]]] = {}
         self.all = []
         for element in elements:
+            spend(1)
             key, data = element if is_map else (element, None)
             key = _bare_key(key)
             first = key["concat"][0] if isinstance(key, dict) and "concat" in key else key
@@ -46,6 +48,7 @@ class Elements:
         candidates = self.all
         if isinstance(first, IPv4Address | IPv6Address):
             candidates = [pair for word in (str(first), "", "*") for pair in self._by_word.get(word, ())]
+        spend(4 * len(candidates))
         return [(fits, data) for key, data in candidates if (fits := equals(value, key)) is not False]
 
 

@@ -22,6 +22,7 @@ from ko_tui.ovn.linux.rules import (
     grow_set,
     notrack,
 )
+from ko_tui.ovn.work import spend
 
 _CONDITIONS = ("limit", "quota", "ct count", "meter")  # they can only end their rule
 _FAMILIES = {"ip": 4, "icmp": 4, "ip6": 6, "icmpv6": 6}
@@ -60,6 +61,7 @@ def run_statement(
 
 
 def _run(node: Any, scope: Scope) -> Sequence[Effect]:
+    spend(4)
     [(kind, body)] = dict(node).items()
     if kind in _CONDITIONS or (kind == "xt" and body["type"] == "match"):
         return UNKNOWN_CONDITION(scope.packet, scope.context)
@@ -102,11 +104,13 @@ def _map(body: Any, scope: Scope, use: Callable[[Any, Scope], Sequence[Effect]])
         found = elements.find(scope.value(body["key"]))
         may_miss = not any(fits for fits, _ in found)
     effects = [effect._replace(is_guess=not fits) for fits, data in found for effect in use(data, scope)]
+    spend(2 * len(effects))
     return [*effects, *scope.effect(MISS)] if may_miss else effects
 
 
 def _draw(numgen: Any, elements: Elements) -> tuple[list[tuple[bool | None, Any]], bool]:
     """Return the data that a generated number can select, and whether some number selects none."""
+    spend(len(elements.all))
     found: list[tuple[bool | None, Any]] = [
         (True, data) for key, data in elements.all if 0 <= key - numgen["offset"] < numgen["mod"]
     ]
@@ -173,8 +177,8 @@ STATEMENTS: Mapping[str, Callable[[Any, Scope], Sequence[Effect]]] = {
     "counter": lambda _, scope: scope.effect(),
     "dnat": partial(_translate, "DNAT"),
     "drop": lambda _, scope: scope.effect("DROP"),
-    "goto": lambda body, scope: scope.effect("GOTO", body["target"]),
-    "jump": lambda body, scope: scope.effect("JUMP", body["target"]),
+    "goto": lambda body, scope: scope.effect("GOTO", str(body["target"])),
+    "jump": lambda body, scope: scope.effect("JUMP", str(body["target"])),
     "log": lambda _, scope: scope.effect(),
     "mangle": _mangle,
     "masquerade": partial(_translate, "MASQUERADE"),

@@ -11,7 +11,16 @@ from msgspec import DecodeError, Raw, Struct, json
 from ko_tui.ovn.linux.nft_expressions import Elements
 from ko_tui.ovn.linux.nft_statements import run_statement
 from ko_tui.ovn.linux.nft_text import describe
-from ko_tui.ovn.linux.rules import UNKNOWN, UNKNOWN_CONDITION, BaseChain, Rule, Statement, action
+from ko_tui.ovn.linux.rules import (
+    NOT_UNDERSTOOD,
+    UNKNOWN,
+    UNKNOWN_CONDITION,
+    BaseChain,
+    Rule,
+    Statement,
+    action,
+)
+from ko_tui.ovn.work import spend
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
@@ -105,9 +114,13 @@ class NftTable:
             self._sets[named.name] = named
 
     def _rule(self, rule: _Rule) -> Rule:
-        nodes = json.decode(rule.expr)
+        spend(8 + len(rule.expr) // 8 + len(rule.comment) // 64)
         comment = f' comment "{rule.comment}"' if rule.comment else ""
-        text = f"{self.name} {rule.chain}: {describe(nodes, ' ')}{comment}"
+        try:
+            nodes = json_decoder(list[Any]).decode(rule.expr)
+            text = f"{self.name} {rule.chain}: {describe(nodes, ' ')}{comment}"
+        except NOT_UNDERSTOOD:
+            return Rule(self.name, rule.chain, f"{self.name} {rule.chain}: ?{comment}", [action(UNKNOWN)])
         return Rule(self.name, rule.chain, text, list(map(self._statement, nodes)), _count_packets(nodes))
 
     def _statement(self, node: Any) -> Statement:

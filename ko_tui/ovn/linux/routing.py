@@ -12,7 +12,9 @@ from typing import NamedTuple
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.linux.logic import all_hold, negate
 from ko_tui.ovn.linux.packet import KernelPacket, has_mark, has_protocol, in_range
+from ko_tui.ovn.work import limited_work, spend
 
+MAX_ROUTE_STEPS = 2_000_000  # enough for a table of 400,000 routes
 _REJECTIONS = ("unreachable", "blackhole", "prohibit")
 _TYPES = (*_REJECTIONS, "local", "broadcast", "multicast", "anycast", "throw")
 _RULE_FLAGS = (*_REJECTIONS, "not", "nop", "[detached]", "[unresolved]")
@@ -106,12 +108,16 @@ def _pairs(words: Sequence[str], flags: Sequence[str]) -> list[tuple[str, str]]:
 
 def best_route(routes: Sequence[Route], table: str, address: str) -> Route | None:
     """Return the most specific route of a table to an address."""
-    matching = (route for route in routes if route.table == table and in_networks(address, route.network))
+    in_table = [route for route in routes if route.table == table]
+    spend(len(routes) // 16 + 4 * len(in_table))
+    matching = (route for route in in_table if in_networks(address, route.network))
     return min(matching, key=lambda route: (-route.prefix_length, route.metric), default=None)
 
 
+@limited_work("ip rule", MAX_ROUTE_STEPS)
 def find_route(rules: str, routes: Sequence[Route], packet: KernelPacket) -> Route:
-    """Return the route of a packet. ``rules`` is the output of ``ip rule show``."""
+    """Return the route of a packet. ``rules`` is the output of ``ip rule show``. Raises WorkLimitError."""
+    spend(len(rules) // 8)
     lines = list(filter(None, map(str.split, rules.splitlines())))
     *guesses, (route, _) = _possible_routes(lines, routes, packet)
     for guess, rule in guesses:

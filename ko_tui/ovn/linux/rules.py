@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from ko_tui.ovn.linux.ipsets import IpSet
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route
+from ko_tui.ovn.work import spend
 
 DROPS = ("DROP", "REJECT")
 MISS = "MISS"  # as a target: the rule does not match
@@ -70,7 +71,7 @@ Statement = Callable[[KernelPacket, Context], Sequence[Effect]]
 """Returns all possible effects. Of several that are no guesses, one occurs at random."""
 Test = Callable[[KernelPacket, Context], bool | None]
 """Returns whether a packet matches. If that is unknown, it returns None or raises one of NOT_UNDERSTOOD."""
-NOT_UNDERSTOOD = (LookupError, ValueError, TypeError)
+NOT_UNDERSTOOD = (LookupError, ValueError, TypeError, AttributeError, RecursionError)
 
 
 class Rule(NamedTuple):
@@ -92,6 +93,7 @@ class Rule(NamedTuple):
         ended: list[Effect] = []
         running = [Effect(packet)]
         for statement in self.statements:
+            spend(len(running) * (8 + len(self.text) // 64))
             results = [
                 effect._replace(is_guess=True) if before.is_guess else effect
                 for before in running

@@ -7,8 +7,10 @@ from typing import NamedTuple
 
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.rules import MISS, UNKNOWN, BaseChain, Chains, Context, Rule
+from ko_tui.ovn.work import limited_work, spend
 
 MAX_JUMPS = 20
+MAX_CHAIN_STEPS = 2_000_000  # with all chains that it jumps to; each endpoint of a Service takes about 250
 MAX_WAYS = 32  # in one chain: each unknown rule that sets a mark can double them
 
 
@@ -30,6 +32,7 @@ def distinct(ways: Iterable[Way]) -> list[Way]:
     """Return each result once. A doubt is dropped if the packet has the same result without it."""
     results: dict[tuple[KernelPacket, str, str], Way] = {}
     for way in ways:
+        spend(2)
         key = way.packet, way.target, way.to
         if results.setdefault(key, way).doubt and not way.doubt:
             results[key] = way
@@ -47,8 +50,9 @@ class Traversal:
     def run(self, chain: BaseChain, ways: Iterable[Way]) -> list[Way]:
         """Return the distinct results of a base chain, in the order of their rules. Accepted ones have no target."""
         results = []
-        for way in ways:
-            results += [way] if way.target else self._pass_chain(chain.chains, way, chain.name, MAX_JUMPS)
+        with limited_work(chain.name, MAX_CHAIN_STEPS):
+            for way in ways:
+                results += [way] if way.target else self._pass_chain(chain.chains, way, chain.name, MAX_JUMPS)
         self.doubts += (way.doubt for way in results if way.doubt)
         return distinct(_leave(chain, way) for way in results)
 

@@ -52,8 +52,9 @@ class Table:
     A decoded row has every column of the table, and its UUID as ``_uuid``.
     """
 
-    def __init__(self, name: str, columns: dict[str, ColumnType]) -> None:
+    def __init__(self, name: str, columns: dict[str, ColumnType], file: str = "") -> None:
         self.name = name
+        self.file = file  # for errors
         self.columns = columns
         # A row is its JSON. A large row that has changed stays decoded, because it tends to change often.
         self._rows: dict[str, msgspec.Raw | dict[str, Any]] = {}
@@ -97,7 +98,7 @@ class Table:
 
     def without(self, other: Table) -> Table:
         """Return a table of the rows that ``other`` lacks or stores differently."""
-        difference = Table(self.name, self.columns)
+        difference = Table(self.name, self.columns, self.file)
         other_row = other._rows.get
         # The copies of a table share their unchanged rows.
         unshared = compress(self._rows.items(), map(is_not, self._rows.values(), map(other_row, self._rows)))
@@ -146,7 +147,7 @@ class Table:
 
     def copy(self) -> Table:
         """Return a copy that can be changed independently."""
-        other = Table(self.name, self.columns)
+        other = Table(self.name, self.columns, self.file)
         other._rows = self._rows.copy()
         return other
 
@@ -178,7 +179,10 @@ class Table:
             elif is_whole or uuid not in self._rows:
                 self._rows[uuid] = change
             else:
-                self._update_row(uuid, msgspec.json.decode(change), is_diff)
+                try:
+                    self._update_row(uuid, msgspec.json.decode(change), is_diff)
+                except DECODE_ERRORS as error:
+                    raise self._row_error(uuid, error) from None
 
     def _update_row(self, uuid: str, change: dict[str, Any], is_diff: bool) -> None:
         stored = self._rows[uuid]
@@ -208,9 +212,10 @@ class Table:
             tr(
                 "Row {uuid} of table {name} cannot be read: {error}.",
                 uuid=uuid[:8],
-                name=self.name,
+                name=f"{self.name} ({self.file})" if self.file else self.name,
                 error=reason_of(error),
-            )
+            ),
+            tr("Copy the file again, or take another backup."),
         )
 
 

@@ -39,7 +39,7 @@ def load(path: Path) -> Database:
 
 def schema_name(path: Path) -> str:
     """Return the name of a file's database; "" for another kind of file. Raises DatabaseFileError and OSError."""
-    with path.open("rb") as stream, _reporting_invalid_json(path.name):
+    with path.open("rb") as stream, reporting_invalid_json(path.name):
         if not stream.peek().startswith(b"OVSDB "):
             return ""
         _, first = next(records(stream, path.name))
@@ -67,21 +67,21 @@ def loads(content: bytes, name: str) -> Database:
     return read(io.BytesIO(content), name)
 
 
-def read(stream: BinaryIO, name: str) -> Database:
-    """Read a database from an open stream."""
-    with _reporting_invalid_json(name):
-        empty, entries = read_log(stream, name)
+def read(stream: BinaryIO, name: str, *, is_whole: bool = False) -> Database:
+    """Read a database from an open stream. With ``is_whole``, a truncated last record is an error."""
+    with reporting_invalid_json(name):
+        empty, entries = read_log(stream, name, is_whole=is_whole)
         return empty.after(entry.data for entry in entries)
 
 
-def read_log(stream: BinaryIO, name: str) -> tuple[Database, list[LogEntry]]:
+def read_log(stream: BinaryIO, name: str, *, is_whole: bool = False) -> tuple[Database, list[LogEntry]]:
     """Return the empty database and its log: the initial contents, then the transactions.
 
     The log starts at the last compaction, or at a conversion that rewrote all rows (standalone files, and clustered
     ones before Open vSwitch 3.2). Other conversions are transactions; see CONVERSION. Raises DatabaseFileError.
     """
-    with _reporting_invalid_json(name):
-        schema, entries = _read_entries(stream, name)
+    with reporting_invalid_json(name):
+        schema, entries = _read_entries(records(stream, name, is_whole=is_whole))
         start = max((index for index, entry in enumerate(entries) if entry.schema), default=0)
         schema = schema or (entries[start].schema if entries else None)
         if schema is None:
@@ -90,6 +90,8 @@ def read_log(stream: BinaryIO, name: str) -> tuple[Database, list[LogEntry]]:
                 tr("Use the file of a server that has joined."),
             )
         empty = Database(name, "", {}).converted(schema)
+        for table in empty.tables.values():
+            table.file = name
         return empty, [entry for entry in entries[start:] if entry.data != NULL]
 
 
@@ -102,12 +104,12 @@ def count_maybe_uncommitted(path: Path) -> int:
     return sum(entry.maybe_uncommitted for entry in entries)
 
 
-def _read_entries(stream: BinaryIO, name: str) -> tuple[Any, list[LogEntry]]:
+def _read_entries(contents: Iterator[tuple[str, bytes]]) -> tuple[Any, list[LogEntry]]:
     """Return the schema of a standalone file (None for a clustered one) and all log entries."""
     schema: Any = None
     entries: list[LogEntry] = []
     commit_index = 0
-    for number, (magic, body) in enumerate(records(stream, name)):
+    for number, (magic, body) in enumerate(contents):
         if magic == "CLUSTER":
             record = RAW_OBJECT.decode(body)
             _add_raft_record(record, entries, is_first=number == 0)
@@ -124,13 +126,14 @@ def _read_entries(stream: BinaryIO, name: str) -> tuple[Any, list[LogEntry]]:
 
 
 @contextmanager
-def _reporting_invalid_json(name: str) -> Iterator[None]:
+def reporting_invalid_json(name: str) -> Iterator[None]:
     """Raise DatabaseFileError for JSON of an unexpected form in a file."""
     try:
         yield
     except DECODE_ERRORS as error:
         raise DatabaseFileError(
-            tr("{name} contains an invalid record: {error}.", name=name, error=reason_of(error))
+            tr("{name} contains an invalid record: {error}.", name=name, error=reason_of(error)),
+            tr("Copy the file again, or take another backup."),
         ) from None
 
 

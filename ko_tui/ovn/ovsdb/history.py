@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
-from typing import Any, BinaryIO
+from typing import Annotated, Any, BinaryIO
 
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.ovn.ovsdb.database import CONVERSION, RAW_OBJECT, Database, Table
-from ko_tui.ovn.ovsdb.file import read_log
+from ko_tui.ovn.ovsdb.file import LogEntry, read_log, reporting_invalid_json
 from ko_tui.util.decoders import json_decoder
 
 _MILLISECONDS = 1 << 31  # larger dates are in milliseconds; old releases write seconds
@@ -22,11 +22,12 @@ MAX_CLOCK_SKEW = 1.0  # seconds; smaller differences between server clocks are i
 
 
 class _Metadata(Struct):
-    date: int = msgspec.field(name="_date", default=0)
+    date: Annotated[int, msgspec.Meta(ge=0, lt=1 << 47)] = msgspec.field(name="_date", default=0)
     comment: str = msgspec.field(name="_comment", default="")
 
 
 _METADATA = json_decoder(_Metadata)
+_CHANGE = json_decoder(dict[str, msgspec.Raw] | None)
 
 
 class Transaction(Struct, frozen=True):
@@ -126,7 +127,11 @@ class History(Struct, frozen=True, dict=True):
 
 def read_history(stream: BinaryIO, name: str) -> History:
     """Read the history of a database file. Raises DatabaseFileError."""
-    empty, entries = read_log(stream, name)
+    with reporting_invalid_json(name):
+        return _history(*read_log(stream, name))
+
+
+def _history(empty: Database, entries: Sequence[LogEntry]) -> History:
     transactions: list[Transaction] = []
     for number, _, data, maybe_uncommitted in entries:
         metadata = _METADATA.decode(data)
@@ -134,6 +139,9 @@ def read_history(stream: BinaryIO, name: str) -> History:
         if transactions and not time:  # a conversion has no time of its own
             time = transactions[-1].time
         transactions.append(Transaction(number, time, metadata.comment, data, maybe_uncommitted))
+    for transaction in transactions[1:]:  # they are applied later, where the file is not known
+        for _, _, row in transaction.rows():
+            _CHANGE.decode(row)
     since = next((transaction.time for transaction in transactions if transaction.time), 0.0)
     return History(empty.after(transaction.data for transaction in transactions[:1]), since, transactions[1:])
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO, Literal, NamedTuple
 
@@ -26,28 +27,23 @@ class DatabaseFileError(KoError):
     exit_code = 2
 
 
-def records(stream: BinaryIO, name: str) -> Iterator[tuple[Magic, bytes]]:
+def records(stream: BinaryIO, name: str, *, is_whole: bool = False) -> Iterator[tuple[Magic, bytes]]:
     """Yield the magic and the JSON bytes of each record. ``name`` is the file name for error messages.
 
-    A truncated last record is skipped, as ovsdb-server does, if complete records precede it. Raises DatabaseFileError
-    if the stream is not an OVSDB file, is damaged before its end, or has no complete record.
+    A truncated last record is skipped, as ovsdb-server does, if complete records precede it and ``is_whole`` is not
+    set. Raises DatabaseFileError if the stream is not an OVSDB file, is damaged, or has no complete record.
     """
     position = 0
     count = 0
     while header := stream.readline(HEADER_LIMIT):
         fields = _HEADER.fullmatch(header)
         if fields is None:
-            _check_header_is_truncated(header, name, position)
+            _check_header_is_truncated(header, name, position, is_whole)
             break
         length = int(fields[2])
-        if length > MAX_RECORD:
-            problem = tr(
-                "the record at byte {position} declares {length} bytes", position=position, length=length
-            )
-            raise damaged_file_error(name, problem)
-        body = stream.read(length)
+        body = _read_body(stream, length, name, position)
         if len(body) < length:
-            if count < _MIN_RECORDS:
+            if is_whole or count < _MIN_RECORDS:
                 raise DatabaseFileError(
                     tr(
                         "{name} is truncated: its record at byte {position} has {count} of {length} bytes.",
@@ -65,6 +61,14 @@ def records(stream: BinaryIO, name: str) -> Iterator[tuple[Magic, bytes]]:
         yield ("JSON" if fields[1] == b"JSON" else "CLUSTER"), body
     if count == 0:
         raise DatabaseFileError(tr("{name} is empty.", name=name), tr("Copy the file again."))
+
+
+def _read_body(stream: BinaryIO, length: int, name: str, position: int) -> bytes:
+    if length <= MAX_RECORD:
+        with suppress(MemoryError):  # the declared length is allocated at once
+            return stream.read(length)
+    problem = tr("the record at byte {position} declares {length} bytes", position=position, length=length)
+    raise damaged_file_error(name, problem)
 
 
 class FileRecord(NamedTuple):
@@ -106,14 +110,14 @@ def _missing_header_error(name: str, position: int) -> DatabaseFileError:
     return damaged_file_error(name, tr("the record header at byte {position} is missing", position=position))
 
 
-def _check_header_is_truncated(header: bytes, name: str, position: int) -> None:
+def _check_header_is_truncated(header: bytes, name: str, position: int, is_whole: bool) -> None:
     """Raise DatabaseFileError for an invalid header, unless the server stopped while writing it."""
     if position == 0:
         raise DatabaseFileError(
             tr("{name} is not an OVSDB file.", name=name),
             tr("Specify a backup of the northbound or southbound database, or a .kosnap file."),
         )
-    if header.endswith(b"\n") or len(header) >= HEADER_LIMIT:
+    if is_whole or header.endswith(b"\n") or len(header) >= HEADER_LIMIT:
         raise _missing_header_error(name, position)
 
 

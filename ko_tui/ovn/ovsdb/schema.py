@@ -20,7 +20,9 @@ _DEFAULTS: Mapping[str, Any] = {
     "boolean": False,
     "uuid": "00000000-0000-0000-0000-000000000000",
 }
-_ATOMS = frozenset({str, int, float, bool})
+_TYPES = {name: frozenset({type(default)}) for name, default in _DEFAULTS.items()} | {
+    "real": frozenset({int, float})
+}
 
 
 class ColumnType(Struct, frozen=True):
@@ -43,19 +45,29 @@ class ColumnType(Struct, frozen=True):
         return None if self.shape == "optional" else _DEFAULTS[self.key]
 
     def decode(self, json: Any) -> Any:
-        """Return a value in file notation as a Python value. Raises ValueError if it has the wrong shape."""
-        if type(json) in _ATOMS and self.shape != "map":  # most values
+        """Return a value in file notation as a Python value. Raises ValueError if it has the wrong type."""
+        types = _TYPES[self.key]
+        if self.shape == "map":
+            pairs = _pairs(json)
+            decoded: Any = dict(pairs) if self.key == self.value == "string" else value(json)
+            has_valid_keys = types.issuperset(map(type, decoded))
+            is_valid = has_valid_keys and _TYPES[self.value].issuperset(map(type, decoded.values()))
+        elif type(json) in types:  # most values
             return (json,) if self.shape == "set" else json
-        if self.shape == "set" and self.key == "uuid" and type(json) is list and json[:1] == ["set"]:
-            return tuple([uuid for _, uuid in json[1]])  # a switch has thousands
-        if self.key == self.value == "string" and type(json) is list and json[:1] == ["map"]:
-            return dict(json[1])
-        decoded = value(json)
-        if self.shape == "set":
-            return many(decoded)
-        if isinstance(decoded, tuple | list) or isinstance(decoded, dict) is not (self.shape == "map"):
+        elif self.shape == "set":
+            decoded = self._decode_set(json)
+            is_valid = types.issuperset(map(type, decoded))
+        else:
+            decoded = value(json)
+            is_valid = type(decoded) in types or (decoded is None and self.shape == "optional")
+        if not is_valid:
             raise ValueError(f"column {self.name} has an unexpected value")
         return decoded
+
+    def _decode_set(self, json: Any) -> tuple[Any, ...]:
+        if self.key == "uuid" and type(json) is list and json[:1] == ["set"]:
+            return tuple([uuid for _, uuid in json[1]])  # a switch has thousands
+        return many(value(json))
 
     def apply_diff(self, old: Any, diff: Any) -> Any:
         """Return ``old`` with a difference applied, all in file notation (ovsdb/file.c, ``_is_diff``).

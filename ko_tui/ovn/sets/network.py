@@ -118,7 +118,7 @@ class Network:
 
     def _stage(self, uuid: str) -> str:
         ids = self.index.rows.struct(uuid, ORIGIN_DECODER).external_ids
-        return str(dict(ids[1]).get("stage-name", "")) if ids else ""
+        return dict(ids[1]).get("stage-name", "")
 
     def _flow(self, uuid: str, table: TableId, stage: str, owner: str) -> Flow:
         row = self.index.rows.struct(uuid, BODY_DECODER)

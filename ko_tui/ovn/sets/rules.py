@@ -43,7 +43,7 @@ def flows_of_rule(network: Network, table: TableId, uuids: tuple[str, ...]) -> l
 
 def _stage_hint(network: Network, flow: Flow) -> str:
     ids = network.index.rows.struct(flow.uuid, ORIGIN_DECODER).external_ids
-    return str(dict(ids[1]).get("stage-hint", "")) if ids else ""
+    return dict(ids[1]).get("stage-hint", "")
 
 
 def rule_matches(

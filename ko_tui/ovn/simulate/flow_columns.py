@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import msgspec
 
+from ko_tui.ovn.ovsdb.notation import NO_PAIRS, StringMap
 from ko_tui.util.decoders import json_decoder
 
 
@@ -15,17 +14,17 @@ class FlowBody(msgspec.Struct, gc=False):
     priority: int = 0
     match: str = ""
     actions: str = ""
-    tags: tuple[Any, ...] = ()
+    tags: StringMap = NO_PAIRS
 
     @property
     def compares_connection(self) -> bool:
-        return bool(self.tags) and ["acl_ct_translation", "true"] in self.tags[1]
+        return ("acl_ct_translation", "true") in self.tags[1]
 
 
 class _Origin(msgspec.Struct, gc=False):
     """The column of a Logical_Flow in which northd records its stage and source."""
 
-    external_ids: tuple[Any, ...] = ()
+    external_ids: StringMap = NO_PAIRS
 
 
 BODY_DECODER = json_decoder(FlowBody)

@@ -82,7 +82,7 @@ class CompiledFlow(msgspec.Struct, eq=False):
         """Return the flow's external_ids."""
         if self.ids is None:
             ids = self.stage.index.rows.struct(self.uuid, ORIGIN_DECODER).external_ids
-            self.ids = {intern(key): intern(value) for key, value in ids[1]} if ids else {}
+            self.ids = {intern(key): intern(value) for key, value in ids[1]}
         return self.ids
 
     @property

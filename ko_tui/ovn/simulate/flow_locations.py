@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator
+from typing import Annotated, Literal
 
 import msgspec
 
@@ -21,8 +22,8 @@ FlowsByOwner = dict[str, dict[StageKey, list[str]]]
 class _Position(msgspec.Struct, frozen=True, gc=False):
     """The columns of a Logical_Flow that determine its datapaths and table."""
 
-    pipeline: str = ""
-    table_id: int = 0
+    pipeline: Literal["ingress", "egress", ""] = ""
+    table_id: Annotated[int, msgspec.Meta(ge=0, le=255)] = 0
     logical_datapath: Reference = NO_REFERENCE
     logical_dp_group: Reference = NO_REFERENCE
 

@@ -29,7 +29,7 @@ _CONSTANT = regex(
 """The right-hand side of a comparison. It matches at most once in each comparison."""
 _SEVERAL = regex(r'[, \\]|""')
 _ADDRESS_TERM = regex(
-    r" == (?:([0-9.]{7,15})|((?:[0-9a-f]{2}:){5}[0-9a-f]{2})|([0-9a-f:]*:[0-9a-f:]+))(?: &&|\Z)"
+    r" == (?:([0-9.]{7,15})|((?:[0-9a-f]{2}:){5}[0-9a-f]{2})|([0-9a-f]*:[0-9a-f:]+))(?: &&|\Z)"
 )
 _NOT_A_PLAIN_CONJUNCTION = regex(r"[|(\\]|/[/*]")  # alternatives, nesting, escapes or comments
 _SHARED_FLOWS = 8192  # matches to remember: all switches have the same flows for Services

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -25,8 +24,9 @@ from ko_tui.ovn.simulate.output_tree import OutputNode, format_detailed, layout
 from ko_tui.ovn.simulate.packet_format import flow_text
 from ko_tui.ovn.simulate.packet_state import Ct, Proto, State
 from ko_tui.ovn.simulate.southbound import TRACED_TABLES, Datapath, Southbound
-from ko_tui.ovn.simulate.walker import PacketLoopError, Walker
+from ko_tui.ovn.simulate.walker import MAX_STEPS, STEPS_AFTER_OVERRUN, PacketLoopError, Walker
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.work import WorkLimitError
 
 
 class Simulation(Struct):
@@ -110,6 +110,8 @@ class Simulation(Struct):
 class Simulator:
     """A southbound database ready for traces. Safe to use from one thread at a time."""
 
+    _max_steps = MAX_STEPS
+
     def __init__(self, database: Database, *, version: str = "") -> None:
         self.southbound = Southbound(database, version=version)
         self.index = FlowIndex(self.southbound)
@@ -159,7 +161,7 @@ class Simulator:
         return simulation
 
     def send(self, datapath: Datapath, packet: State, options: SimulationOptions) -> Simulation:
-        """Trace a packet that enters ``datapath`` by its inport. Raises UsageError for options that are wrong."""
+        """Trace a packet that enters ``datapath`` by its inport. Raises UsageError and WorkLimitError."""
         port = datapath.ports.get(packet["inport"] & 0xFFFF)
         name = port.friendly if port is not None else "(unnamed)"
         entrance = f'ingress(dp="{datapath.friendly}", inport="{name}")'
@@ -171,11 +173,16 @@ class Simulator:
             walker = Walker(self.index, choices, stop_loops=stop_loops)
             if options.tracker is not None:
                 walker = NetworkWalker(self.index, choices, options.tracker.copy(), stop_loops=stop_loops)
-            with suppress(PacketLoopError):
+            walker.work.steps = self._max_steps
+            try:
                 walker.enter_table(
                     datapath, walker.on_entry(datapath, dict(packet)), 0, "ingress", root.title(entrance)
                 )
                 break
+            except (PacketLoopError, WorkLimitError):
+                if stop_loops:
+                    self._max_steps = STEPS_AFTER_OVERRUN
+                    raise
         if walker.tracker is not None and choices.lb_family:
             choices.corrections.insert(
                 0, "backend"

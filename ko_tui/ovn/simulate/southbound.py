@@ -372,7 +372,7 @@ def release_of(database: Database) -> str:
 @cache
 def release_key(text: str) -> tuple[int, int, int]:
     """Return a release as a sortable tuple. An unknown release sorts as the newest."""
-    release = re.match(r"(\d+)\.(\d+)(?:\.(\d+))?", text)
+    release = re.match(r"(\d{1,9})\.(\d{1,9})(?:\.(\d{1,9}))?", text)
     return (int(release[1]), int(release[2]), int(release[3] or 0)) if release else (99, 0, 0)
 
 

@@ -32,11 +32,17 @@ from ko_tui.ovn.simulate.output_tree import DROP, OutputNode
 from ko_tui.ovn.simulate.packet_format import ct_text
 from ko_tui.ovn.simulate.packet_state import LOOPBACK, NO_NODE, Ct, Eth, State
 from ko_tui.ovn.simulate.southbound import Datapath, MulticastGroup, Port
+from ko_tui.ovn.work import WorkLimit
 
 MAX_DEPTH = 9000
 """Tables on one path. A routing loop that ends only when the TTL expires visits a few thousand."""
 MAX_TABLES = 120_000
 """Tables that a trace may visit with all its branches; flooding a switch of 10,000 ports takes some 100,000."""
+MAX_STEPS = 50_000
+"""Tables and actions of a trace with all its branches. The first flood of a switch adds STEPS_PER_PORT."""
+STEPS_PER_PORT = 200
+STEPS_AFTER_OVERRUN = 1000
+"""Replaces MAX_STEPS in flows that have exceeded it: one command can run thousands of traces."""
 MAX_ROUNDS = 3
 """How often a packet may re-enter a datapath before the trace is checked for a loop that multiplies packets."""
 MANY_TABLES = 20_000
@@ -98,6 +104,8 @@ class Walker:
         self.missing_sets: dict[str, None] = {}
         self.effects = Effects(index.southbound, choices)
         self.printer = FlowPrinter(index)
+        self.work = WorkLimit("Logical_Flow", MAX_STEPS)
+        self.flooded: set[str] = set()  # datapaths
         self.depth = 0  # tables on the current path
         self.nesting = 0  # those of them whose actions are still running
         self.arrivals: set[tuple[object, ...]] = set()
@@ -133,6 +141,7 @@ class Walker:
         """Run the matching flow of ``table``, and of each table that a final ``next;`` leads to."""
         depth = self.depth
         while True:
+            self.work.spend(1)
             if self.depth >= MAX_DEPTH or len(self.steps) >= MAX_TABLES:
                 self.stop_loop(parent)
                 break
@@ -202,6 +211,7 @@ class Walker:
         """Run a list of actions, printed as ``lines``; ``state`` changes."""
         if not actions:
             parent.add(DROP)
+        self.work.spend(len(actions))
         stack: list[int] = []
         for action, line in zip(actions, lines, strict=False):
             parent.add(line)
@@ -341,6 +351,10 @@ class Walker:
         leaving = state | self.cleared
         inport = state["inport"] & 0xFFFF
         flood = parent.title(f'multicast(dp="{datapath.friendly}", mcgroup="{group.name}")')
+        if datapath.uuid not in self.flooded:
+            self.flooded.add(datapath.uuid)
+            self.work.steps += STEPS_PER_PORT * len(datapath.ports)
+        self.work.spend(len(group.ports))
         for member in self.flood_order(group.ports):
             if self.flood_aborted:
                 self.choices.correct("flood")

@@ -14,6 +14,7 @@ from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.walker import TABLES_PER_THREAD, Walker
+from ko_tui.ovn.work import WorkLimitError
 from tests.support.recorded_traces import member
 
 SWITCH = "00000000-0000-4000-8000-000000000001"
@@ -137,6 +138,12 @@ def test_a_loop_ends() -> None:
     made = run(flows, "23.03.1")
     assert made.assumptions[-1] == "loop"
     assert "*** stopped here: these flows send the packet in a loop" in made.text
+
+
+def test_flows_that_branch_without_a_loop_get_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Simulator, "_max_steps", 500)
+    with pytest.raises(WorkLimitError, match="Logical_Flow"):
+        run([("ingress", table, "1", "clone { next; }; next;") for table in range(10)], "23.03.1")
 
 
 def test_a_loop_within_a_pipeline_ends_in_its_second_round() -> None:

@@ -49,7 +49,9 @@ def archive(
 
     listed = {n: {"size": len(c), "sha256": hashlib.sha256(c).hexdigest()} for n, c in content_of.items()}
     whole = (
-        {"format": FORMAT, "taken_at": "now", "members": listed, **changes} if manifest is None else manifest
+        {"format": FORMAT, "taken_at": "2026-01-01", "members": listed, **changes}
+        if manifest is None
+        else manifest
     )
     stream = io.BytesIO()
     with zipfile.ZipFile(stream, "w", kind) as file:

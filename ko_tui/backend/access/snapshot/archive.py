@@ -6,6 +6,7 @@ nothing to disk.
 
 from __future__ import annotations
 
+import gzip
 import hashlib
 import io
 import itertools
@@ -14,6 +15,7 @@ import zipfile
 import zlib
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from datetime import datetime
 from pathlib import Path
 from typing import IO, Any, BinaryIO
 
@@ -44,7 +46,7 @@ RATIO_FROM_BYTES = 1 << 20  # smaller members may have any ratio
 SPOOL_BYTES = 4 << 20  # a larger member is kept in a temporary file until it is complete
 CHUNK = 1 << 20
 _MEMBER_NAME = regex(r"(?:db/(?:nb|sb)\.db|objects/\d{1,6}\.json|exec/\d{1,6}\.(?:out|err))")
-_ZIP_ERRORS = (OSError, zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError)
+_ZIP_ERRORS = (OSError, zipfile.BadZipFile, zlib.error, EOFError, RuntimeError, ValueError, OverflowError)
 
 
 class SnapshotError(KoError):
@@ -135,6 +137,9 @@ class Archive:
         except _ZIP_ERRORS as error:
             raise self._incomplete(f"{error}") from None
         self._check_members()
+        with self.decoding(f"{MANIFEST} (taken_at)"):
+            if not 1970 <= datetime.fromisoformat(self.manifest.taken_at).year < 9999:
+                raise ValueError(self.manifest.taken_at)
 
     def close(self) -> None:
         """Close the file. Threads can finish the members that they have open; then they get RequestCancelledError."""
@@ -172,6 +177,28 @@ class Archive:
                     tr("Save or copy it again."),
                 )
 
+    @contextmanager
+    def decoding(self, part: str) -> Iterator[None]:
+        """Raise SnapshotError, with the name of a part, if the block fails to decode it."""
+        try:
+            yield
+        except (*DECODE_ERRORS, *_ZIP_ERRORS) as error:
+            raise SnapshotError(
+                tr(
+                    "{name}: {member} is invalid: {error}.",
+                    name=self.name,
+                    member=part,
+                    error=reason_of(error),
+                ),
+                tr("Save or copy it again."),
+            ) from None
+
+    def check_gzip(self, member: str) -> None:
+        """Apply the limit on the unpacked size to a member that is itself compressed."""
+        with self.decoding(member), gzip.open(io.BytesIO(self.read(member))) as stream:
+            while stream.read(CHUNK):
+                self._check_size(self._infos[member], stream.tell())
+
     def _checked_infos(self) -> dict[str, zipfile.ZipInfo]:
         infos = self._zip.infolist()
         if len(infos) > MAX_MEMBERS:
@@ -182,7 +209,8 @@ class Archive:
                 raise self._incomplete(tr("it has two members named {filename}", filename=info.filename))
             self._check_info(info)
             by_name[info.filename] = info
-        if sum(info.file_size for info in infos) > MAX_TOTAL_BYTES:
+        overlap = sum(info.compress_size for info in infos) > self._zip.start_dir
+        if overlap or sum(info.file_size for info in infos) > MAX_TOTAL_BYTES:
             raise self._incomplete(tr("the total size of its members is too large"))
         return by_name
 
@@ -192,7 +220,10 @@ class Archive:
         # With other methods, zipfile unpacks a member at once, however large it is.
         if info.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
             raise self._incomplete(tr("it uses an unsupported compression method"))
-        if info.file_size > max(RATIO_FROM_BYTES, MAX_RATIO * max(info.compress_size, 1)):
+        self._check_size(info, info.file_size)
+
+    def _check_size(self, info: zipfile.ZipInfo, unpacked: int) -> None:
+        if unpacked > max(RATIO_FROM_BYTES, MAX_RATIO * max(info.compress_size, 1)):
             raise self._incomplete(
                 tr("its member {filename} is too large when unpacked", filename=info.filename)
             )

@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 import shutil
 import threading
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import islice
 from pathlib import Path
 from typing import IO, Any, NoReturn, Unpack
 
@@ -29,6 +31,7 @@ from ko_tui.backend.access.snapshot.archive import (
 )
 from ko_tui.backend.access.snapshot.database_files import find_database_files
 from ko_tui.backend.access.snapshot.file_warnings import file_warnings, redaction_warnings
+from ko_tui.backend.access.snapshot.saved_outputs import read_output
 from ko_tui.backend.access.source import (
     ExecOptions,
     ExecResult,
@@ -41,17 +44,20 @@ from ko_tui.backend.access.source import (
     SourceInfo,
     WatchEvent,
 )
-from ko_tui.errors import UsageError, reason_of
+from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.database import DECODE_ERRORS, Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import DEMO, load, read
 from ko_tui.ovn.ovsdb.query import normalize_name
 from ko_tui.ovn.ovsdb.writer import standalone_file
 from ko_tui.util.decoders import json_decoder
+from ko_tui.util.regex import regex
 
 _LONG_NAMES = {"nb": "northbound", "sb": "southbound"}
+_SAMPLE_ROWS = 20  # of each table; the others are decoded when they are used
 _READ_VERBS = frozenset({"get", "list", "watch"})
 _RAW_OBJECTS = json_decoder(list[msgspec.Raw])
+_METADATA = regex(rb'"metadata"\s*:\s*{')
 _OBJECT = json_decoder(KubeObject)
 
 
@@ -194,8 +200,26 @@ class SnapshotSource:
                 ),
                 self._why_missing(self.archive, member),
             )
-        with self.archive.open(member) as stream:
-            return read(stream, f"{self._label}: {member}")
+        with self.archive.decoding(member), self.archive.open(member) as stream:
+            database = read(stream, f"{self._label}: {member}", is_whole=True)
+            _check_schema(database, SCHEMA[name])
+            return database
+
+    def verify(self) -> None:
+        """Read and decode each part of a .kosnap file. Raises SnapshotError or DatabaseFileError."""
+        assert self.archive is not None
+        manifest = self.archive.manifest
+        for member in manifest.members:
+            self.archive.read(member)
+        for run in manifest.runs:
+            read_output(self.archive, run)
+        for kind in manifest.objects:
+            if kind.member:
+                deque(self._decoded(kind, b""), maxlen=0)
+        for name in ("nb", "sb"):
+            if f"db/{name}.db" in manifest.members:
+                for table in self.database(name).tables.values():
+                    deque(table.rows(), maxlen=0)
 
     @property
     def saved_doubts(self) -> Sequence[str]:
@@ -262,24 +286,18 @@ class SnapshotSource:
             raise NotInSnapshotError(
                 tr("{name} does not contain {plural}.", name=self._label, plural=resource.plural), advice
             )
-        return kind, self._decoded(kind.member, text.encode())
+        return kind, self._decoded(kind, text.encode())
 
-    def _decoded(self, member: str, text: bytes) -> Iterator[KubeObject]:
-        try:
+    def _decoded(self, kind: SavedObjects, text: bytes) -> Iterator[KubeObject]:
+        assert self.archive is not None
+        with self.archive.decoding(f"{kind.member} ({kind.plural})"):
             with self._lock:
-                if member not in self._items:
-                    assert self.archive is not None
-                    self._items[member] = _RAW_OBJECTS.decode(self.archive.read(member))
-            yield from (_OBJECT.decode(item) for item in self._items[member] if text in bytes(item))
-        except DECODE_ERRORS as error:
-            raise SnapshotError(
-                tr(
-                    "{name}: {member} is invalid: {error}.",
-                    name=self._label,
-                    member=member,
-                    error=reason_of(error),
-                )
-            ) from None
+                if kind.member not in self._items:
+                    items = _RAW_OBJECTS.decode(self.archive.read(kind.member))
+                    if not all(map(_METADATA.search, items)):  # a search for a text would skip them
+                        raise ValueError(tr("unexpected content"))
+                    self._items[kind.member] = items
+            yield from (_OBJECT.decode(item) for item in self._items[kind.member] if text in bytes(item))
 
     def watch(self, resource: Resource, **_: Any) -> Iterator[WatchEvent]:
         """Return no events: a snapshot never changes."""
@@ -309,7 +327,7 @@ class SnapshotSource:
         runs = (self._runs.get((pod, form)) for form in (argv, plain_argv, *_former_commands(argv)))
         if run := next(filter(None, runs), None):
             return ExecResult(
-                self.archive.read(run.out), self.archive.read(run.err), run.exit_code, run.duration_ms
+                read_output(self.archive, run), self.archive.read(run.err), run.exit_code, run.duration_ms
             )
         match plain_argv:
             case ("ovs-vsctl", "find", table, condition):
@@ -327,7 +345,7 @@ class SnapshotSource:
         run = self._runs.get((pod, argv))
         if run is None or run.exit_code or self.archive is None:
             return None
-        text = select(self.archive.read(run.out).decode(errors="replace"), condition)
+        text = select(read_output(self.archive, run).decode(errors="replace"), condition)
         return None if text is None else ExecResult(text.encode(), b"", 0, 0.0)
 
     def logs(self, pod: PodRef, *, tail: int = 200, previous: bool = False, **_: Any) -> bytes:
@@ -352,6 +370,18 @@ class SnapshotSource:
     def close(self) -> None:
         if self.archive is not None:
             self.archive.close()
+
+
+def _check_schema(database: Database, name: str) -> None:
+    """Raise ValueError if a database is empty or another one, or if its first rows do not fit its schema."""
+    if database.name != name or not any(database.tables.values()):
+        raise ValueError(tr("it has no rows of {schema}", schema=name))
+    for table in database.tables.values():
+        for _, row in islice(table.structs(dict), _SAMPLE_ROWS):
+            if unknown := row.keys() - table.columns.keys() - {"_uuid", "_version"}:
+                raise ValueError(
+                    tr("its schema lacks the column {name}", name=f"{table.name}.{min(unknown)}")
+                )
 
 
 def _former_commands(argv: Sequence[str]) -> list[tuple[str, ...]]:

@@ -220,8 +220,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
                 database = source.database(next(iter(source.files)))
                 rows = {name: len(table) for name, table in sorted(database.tables.items()) if len(table)}
                 return DatabaseContents(source.info.label, database.name, database.version, rows, ok=True)
-            for name in archive.manifest.members:
-                archive.read(name)  # verifies its checksum
+            source.verify()
             return SnapshotContents(source.info.label, archive.manifest, ok=True)
 
 
@@ -231,6 +230,9 @@ def _saved(path: Path, manifest: SnapshotManifest) -> SavedSnapshot:
 
 def _redact(archive: Archive, path: Path, frontend: Frontend) -> SavedSnapshot:
     """Write a redacted copy. The list of replacements goes to ko-tui's own folder, so that it is not shared with it."""
+    for run in archive.manifest.runs:
+        if "gzip" in run.argv:
+            archive.check_gzip(run.out)
     manifest, replacements = redact_snapshot(archive, path)
     for warning in redaction_warnings(manifest):
         frontend.note(warning.text)

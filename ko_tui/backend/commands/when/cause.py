@@ -28,7 +28,7 @@ TERMINATION_SECONDS = 40.0
 """How long a deleted pod keeps its port after it left its Services: the default grace period of 30 s, and a margin."""
 _NAME_COLUMNS = {"Address_Set": "name", "Port_Group": "name", "Port_Binding": "logical_port"}
 _SET_NAME = regex(r"[@$]([\w.]+)")
-_PORT_OR_ADDRESS = regex(r'(?<=")[\w.-]+(?=")|[\da-f]*[.:][\da-f.:]+')
+_PORT_OR_ADDRESS = regex(r'(?<=")[\w.-]+(?=")|(?<![\da-f])[\da-f]*[.:][\da-f.:]+')
 # ovn-northd copies a port group for each switch, with the switch's key in front, and makes two address sets of it.
 _DERIVED_PART = regex(r"^\d+_|_ip[46]$")
 

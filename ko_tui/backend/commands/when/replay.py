@@ -35,7 +35,7 @@ from ko_tui.util.regex import regex
 MATCH_TABLES = frozenset({"Logical_Flow", "Logical_DP_Group", "Address_Set", "Port_Group"})
 """The tables that only decide which flow a packet hits."""
 _DELETED = b"null"  # a row in a transaction
-_PORT_OR_ADDRESS = regex(r'"[\w.-]+"|[\da-f]*[.:][\da-f.:]+')  # in the actions of a flow
+_PORT_OR_ADDRESS = regex(r'"[\w.-]+"|(?<![\da-f])[\da-f]*[.:][\da-f.:]+')  # in the actions of a flow
 _MIN_NAME_LENGTH = 4  # a shorter one would be found in almost any row
 
 

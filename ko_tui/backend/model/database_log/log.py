@@ -116,9 +116,10 @@ def _read_member_file(
     file = fetch_log(cluster, database, limit=limit, cancel=cancel)
     if file.size > SMALL_MB * 1e6 and cluster.live and not cluster.options.is_long_lived:
         cluster.release_database(database)  # the history has the same rows
+    name = database_path(database) if cluster.live else f"{cluster.info.label}: {database_path(database)}"
     try:
         with gzip.open(io.BytesIO(file.packed)) as stream:
-            history = read_history(stream, database_path(database))  # type: ignore[arg-type]
+            history = read_history(stream, name)  # type: ignore[arg-type]
     except (OSError, EOFError, zlib.error) as error:
         raise NoHistory(
             tr("The log of {pod} is incomplete: {error}", pod=file.pod.name, error=error),

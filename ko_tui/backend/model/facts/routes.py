@@ -14,6 +14,7 @@ from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_address
+from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.util.regex import regex
 
 # The errors of "ip route get". The last two stand for blackhole and prohibit routes.
@@ -123,9 +124,9 @@ def route_to(
         return KernelRoute()
     try:
         route = json.loads(run.stdout)[0]
-    except ValueError:
+        mtu = next((int(metrics["mtu"]) for metrics in route.get("metrics", ()) if "mtu" in metrics), 0)
+    except DECODE_ERRORS:
         raise ClusterError(tr("The output of {program} has an unknown format.", program="ip")) from None
-    mtu = next((int(metrics["mtu"]) for metrics in route.get("metrics", ()) if "mtu" in metrics), 0)
     return KernelRoute(
         str(route.get("gateway", target)), str(route.get("dev", "")), str(route.get("prefsrc", "")), mtu
     )

@@ -39,7 +39,7 @@ from ko_tui.ovn.linux.netlink import ListedTable, parse_dormant_tables, parse_nf
 from ko_tui.ovn.linux.nftables import NftTable
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route, best_route, find_route, parse_routes
-from ko_tui.ovn.linux.rules import BaseChain, Rule
+from ko_tui.ovn.linux.rules import NOT_UNDERSTOOD, BaseChain, Rule
 from ko_tui.util.last_parsed import LastParsed
 
 T = TypeVar("T")
@@ -86,7 +86,10 @@ class Stack(Struct, frozen=True):
             link.name == packet.in_interface and link.master for link in self.links()
         ):
             return Route("unknown", rule=_VRF_RULE)
-        return find_route(rules, self.routes(), packet)
+        try:
+            return find_route(rules, self.routes(), packet)
+        except ValueError:
+            raise self._unknown_format("ip") from None
 
     def route_now(self, target: str, source: str = "", udp_port: int = 0) -> KernelRoute:
         """Return the kernel's own lookup, which has the MTU that it has learned. Raises ClusterError."""
@@ -331,7 +334,10 @@ class Stack(Struct, frozen=True):
         """Parse an output once. Each command is a fact of its own, so that an update repeats all in one exec."""
         try:
             return _OUTPUTS.get((self.node, self.netns, self.family, argv), parse, text)
-        except ValueError:
-            raise UnreadError(
-                tr("The output of {program} has an unknown format.", program=argv[0]), node=self.node
-            ) from None
+        except NOT_UNDERSTOOD:
+            raise self._unknown_format(argv[0]) from None
+
+    def _unknown_format(self, program: str) -> UnreadError:
+        return UnreadError(
+            tr("The output of {program} has an unknown format.", program=program), node=self.node
+        )

@@ -17,6 +17,7 @@ from ko_tui.backend.access.source import Cancel, NotInSnapshotError
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text, split_addresses
+from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.util.regex import regex
 
@@ -170,9 +171,12 @@ def _saved_link_states(cluster: Cluster, node: str) -> Mapping[str, str]:
 def _parse_ports(node: str, run: CommandRun, link_states: Mapping[str, str]) -> SwitchPorts:
     table, _, names = run.stdout.partition("\n")
     on_bridge = set(names.split())  # other bridges reuse the same port numbers
-    interfaces = [
-        _switch_port({"link_state": link_states.get(row["name"]), **row}) for row in parse_table(table)
-    ]
+    try:
+        interfaces = [
+            _switch_port({"link_state": link_states.get(row["name"]), **row}) for row in parse_table(table)
+        ]
+    except DECODE_ERRORS:
+        raise ClusterError(tr("The output of {program} has an unknown format.", program=run.tool)) from None
     ports = tuple(port for port in interfaces if port.name in on_bridge)
     elsewhere = tuple(port for port in interfaces if port.name not in on_bridge)
     return SwitchPorts(node, ports, run, {port.number: port for port in ports if port.works}, elsewhere)

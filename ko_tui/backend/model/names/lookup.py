@@ -65,7 +65,7 @@ _SERVICE_PREFIXES = ("svc/", "service/")
 _NAME_DOT_NAMESPACE = regex(r"([\w-]+)\.([\w-]+)")
 _UNKNOWN_PORT = regex(r'unknown port "([^"]*)"')
 _TO_GROUP = regex(r"outport == @([\w.]+)")
-_ALLOWED = regex(r"(?:(?P<low>\d+) <= )?(?P<protocol>tcp|udp|sctp)\.dst (?:==|<=) (?P<port>\d+)")
+_ALLOWED = regex(r"(?:(?P<low>\d{1,5}) <= )?(?P<protocol>tcp|udp|sctp)\.dst (?:==|<=) (?P<port>\d+)")
 AllowedPorts = Mapping[str, Sequence[tuple[Protocol, int]]]
 
 

@@ -136,9 +136,9 @@ class Firewall:
         balanced = (
             way for way in ways if way.translation and way.translation.target == "DNAT" and not way.doubt
         )
-        others = list(dict.fromkeys(way.packet.target for way in balanced))
+        others = dict.fromkeys(way.packet.target for way in balanced)
         if others:
-            others.remove(self.record.choose(tuple(others)))
+            del others[self.record.choose(tuple(others))]
         return [way for way in ways if way.packet.target not in others]
 
     def _decide(self, ways: Sequence[Way], doubts: Sequence[str]) -> Way:

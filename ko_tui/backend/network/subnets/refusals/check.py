@@ -64,7 +64,7 @@ from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_networks
 from ko_tui.util.regex import regex
 
-_NOT_FOUND = regex(r'(\w+)\.kubeovn\.io "([^"]+)" not found')
+_NOT_FOUND = regex(r'\b(\w+)\.kubeovn\.io "([^"]+)" not found')
 _RESERVED = regex(r"\b(?:ip|mac) (\S+) has been allocated to (?:pod |\[)([^\]\n]+)\]?")  # pkg/ipam/subnet.go
 _TRIED = regex(r"failed to get static ip (\S+), mac .*, subnet (\S+), err")
 _NO_SWITCH = regex(r'not found logical switch "([^"]+)"')

@@ -28,8 +28,10 @@ from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.i18n import N_
 from ko_tui.util.regex import regex
 
-_WRAPPING = regex(r".*RPC failed; request ip return \d+ (?:configure nic (?:\S+ for pod \S+ )?failed:? )?")
-_VALUES = regex(r"\S*[\d/]\S*")  # addresses, IDs and the names of pods
+_WRAPPING = regex(
+    r"(?m)^.*RPC failed; request ip return \d+ (?:configure nic (?:\S+ for pod \S+ )?failed:? )?"
+)
+_VALUES = regex(r"(?<!\S)\S*[\d/]\S*")  # addresses, IDs and the names of pods
 # What the plugin lacks, by its error (Kube-OVN 1.16, pkg/request and pkg/daemon).
 _NO_DAEMON = regex(r"kube-ovn-daemon\.sock|/api/v1/add\W+EOF|failed to find plugin \W+kube-ovn")
 _NO_SWITCH = regex(r"add nic to ovs failed|db\.sock")

@@ -1,0 +1,123 @@
+"""A part with a correct checksum and invalid content gets an error that names the file and the part."""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+import io
+import json
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.access.snapshot.archive import (
+    FORMAT,
+    SavedObjects,
+    SavedRun,
+    SnapshotError,
+    SnapshotManifest,
+    write_archive,
+)
+from ko_tui.backend.access.snapshot.source import open_snapshot
+from ko_tui.backend.access.source import PODS, PodRef
+from ko_tui.cli.entry import main
+from ko_tui.ovn.linux.netlink import parse_nft_tables
+from ko_tui.ovn.ovsdb.history import read_history
+from ko_tui.ovn.ovsdb.records import DatabaseFileError
+
+COLUMNS = {
+    "match": {"type": "string"},
+    "ports": {"type": {"key": "uuid", "min": 0, "max": "unlimited"}},
+    "options": {"type": {"key": "string", "value": "string", "min": 0, "max": "unlimited"}},
+}
+ROW: Any = {"ACL": {"a": {}}}
+
+
+def database(*transactions: Any, name: str = "OVN_Northbound") -> bytes:
+    schema = {"name": name, "tables": {"ACL": {"columns": COLUMNS}}}
+    bodies = (json.dumps(record).encode() + b"\n" for record in (schema, *transactions))
+    return b"".join(
+        f"OVSDB JSON {len(body)} {hashlib.sha1(body).hexdigest()}\n".encode() + body for body in bodies
+    )
+
+
+def save(folder: Path, member: str, content: bytes, command: str = "", taken_at: str = "2026-01-01") -> Path:
+    path = folder / "bad.kosnap"
+    with write_archive(path) as writer:
+        writer.add(member, content)
+        if command:
+            writer.runs.append(SavedRun("ns", "pod", "main", tuple(command.split()), 0, member))
+        if member.startswith("objects/"):
+            writer.objects.append(SavedObjects("", "v1", "pods", member=member))
+        writer.finish(SnapshotManifest(FORMAT, taken_at))
+    return path
+
+
+OUTPUTS = {
+    "iptables-nft-save -c": b"*filter\n:INPUT ACCEPT [0:0]\n",
+    "nsenter --net=/var/run/netns/a ip6tables-nft-save -c": b"rubbish\n",
+    "ip -4 rule show": b"first: from all lookup main\n",
+    "ip -4 route show table all": b"default via 10.16",
+    "ip -4 netconf": b"rubbish\n",
+    "tc -s qdisc show": b"rubbish\n",
+    "nft -j list table ip t": b'{"nftables": [',
+    "ovs-vsctl --format=json list Interface": b"[]\n",
+    "ovs-ofctl dump-aggregate br-int": b"flow_count=" + b"9" * 400,
+    "nice gzip -c /etc/ovn/ovnnb_db.db": gzip.compress(bytes(2 << 20)),
+}
+
+
+@pytest.mark.parametrize("command", OUTPUTS)
+def test_a_damaged_output_is_named(command: str, tmp_path: Path) -> None:
+    path = save(tmp_path, "exec/1.out", OUTPUTS[command], command)
+    with (
+        closing(open_snapshot(path)) as source,
+        pytest.raises(SnapshotError, match=r"bad.kosnap.*exec/1.out.*again"),
+    ):
+        source.exec(PodRef("ns", "pod", "main"), command.split())
+
+
+DATABASES = {
+    "truncated": database(ROW, ROW)[:-3],
+    "no rows": database(),
+    "other schema": database(ROW, name="OVN_Southbound"),
+    "unknown column": database({"ACL": {"a": {"priority": 5}}}),
+    "scalar": database({"ACL": {"a": {"match": 5}}}),
+    "no value": database({"ACL": {"a": {"match": ["set", []]}}}),
+    "set": database({"ACL": {"a": {"ports": ["set", [["uuid", []]]]}}}),
+    "map": database({"ACL": {"a": {"options": ["map", [["name", 5]]]}}}),
+}
+
+
+@pytest.mark.parametrize("name", DATABASES)
+def test_a_damaged_database_is_named(name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["snapshot", "show", str(save(tmp_path, "db/nb.db", DATABASES[name]))]) == 2
+    assert "bad.kosnap: db/nb.db" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("transaction", [5, {"_date": "x"}, {"_date": 10**18}, {"ACL": 5}, {"ACL": {"a": 5}}])
+def test_a_damaged_log_is_named(transaction: Any) -> None:
+    with pytest.raises(DatabaseFileError, match=r"nb\.db"):
+        read_history(io.BytesIO(database(ROW, transaction)), "nb.db")
+
+
+def test_a_damaged_object_does_not_count_as_absent(tmp_path: Path) -> None:
+    path = save(tmp_path, "objects/1.json", b"[5]")
+    with (
+        closing(open_snapshot(path)) as source,
+        pytest.raises(SnapshotError, match=r"objects/1.json \(pods\)"),
+    ):
+        source.get(PODS, "default", "client")
+
+
+@pytest.mark.parametrize("taken_at", ["yesterday", "0001-01-01T00:00:00Z"])
+def test_an_invalid_time_is_named(taken_at: str, tmp_path: Path) -> None:
+    with pytest.raises(SnapshotError, match="taken_at"):
+        open_snapshot(save(tmp_path, "db/nb.db", b"", taken_at=taken_at))
+
+
+def test_a_truncated_list_of_tables_does_not_count_as_empty() -> None:
+    with pytest.raises(ValueError, match="GETTABLE"):
+        parse_nft_tables("3c00\n")
