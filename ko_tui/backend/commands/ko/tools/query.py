@@ -16,9 +16,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
 
 # No tool has an option with one of these names.
-_KO_TUI_OPTIONS = frozenset(
-    {"--allow-write", "--read-only-strict", "--yes", "--kubeconfig", "--context", "--snapshot", "--demo"}
-)
+_WITH_VALUE = frozenset({"--yes", "--kubeconfig", "--context", "--snapshot"})
+_KO_TUI_OPTIONS = _WITH_VALUE | {"--allow-write", "--read-only-strict", "--demo"}
 
 
 class ToolResult(Result, frozen=True):
@@ -49,7 +48,10 @@ class RunTool(Query[ToolResult], frozen=True):
             what = tr("{own} must come before {words}. ko-tui is read-only.", **names)
             if options.mode == "allow-write":
                 what = tr("{own} must come before {words}.", **names)
-            raise UsageError(what, tr("Use ko-tui {own} {words} ...", **names))
+            start = self.args.index(misplaced)
+            end = start + (2 if misplaced in _WITH_VALUE else 1)
+            command = shlex.join(["ko-tui", *self.args[start:end], self.args[0]])
+            raise UsageError(what, tr("Use {command} ...", command=command))
         prepare_call(self.args, options.mode)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ToolResult:
