@@ -105,6 +105,7 @@ class Walker:
         self.effects = Effects(index.southbound, choices)
         self.printer = FlowPrinter(index)
         self.work = WorkLimit("Logical_Flow", MAX_STEPS)
+        self._tables = WorkLimit("Logical_Flow", MAX_TABLES)
         self.flooded: set[str] = set()  # datapaths
         self.depth = 0  # tables on the current path
         self.nesting = 0  # those of them whose actions are still running
@@ -142,7 +143,8 @@ class Walker:
         depth = self.depth
         while True:
             self.work.spend(1)
-            if self.depth >= MAX_DEPTH or len(self.steps) >= MAX_TABLES:
+            self._tables.spend(1)
+            if self.depth >= MAX_DEPTH:
                 self.stop_loop(parent)
                 break
             step = self._find_flow(datapath, state, table, pipeline)

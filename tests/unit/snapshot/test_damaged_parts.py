@@ -60,6 +60,7 @@ OUTPUTS = {
     "nsenter --net=/var/run/netns/a ip6tables-nft-save -c": b"rubbish\n",
     "ip -4 rule show": b"first: from all lookup main\n",
     "ip -4 route show table all": b"default via 10.16",
+    "ip -j route get 10.16.0.1": b"[7]\n",
     "ip -4 netconf": b"rubbish\n",
     "tc -s qdisc show": b"rubbish\n",
     "nft -j list table ip t": b'{"nftables": [',
@@ -121,3 +122,10 @@ def test_an_invalid_time_is_named(taken_at: str, tmp_path: Path) -> None:
 def test_a_truncated_list_of_tables_does_not_count_as_empty() -> None:
     with pytest.raises(ValueError, match="GETTABLE"):
         parse_nft_tables("3c00\n")
+
+
+def test_a_comment_with_a_line_break_is_not_damage(tmp_path: Path) -> None:
+    rules = (
+        b'*filter\n:INPUT ACCEPT [0:0]\n[0:0] -A INPUT -m comment --comment "one\ntwo \\"" -j DROP\nCOMMIT\n'
+    )
+    assert main(["snapshot", "show", str(save(tmp_path, "exec/1.out", rules, "iptables-nft-save -c"))]) == 0

@@ -13,7 +13,8 @@ from ko_tui.ovn.ovsdb.rows import parse_table
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
-_IPTABLES_TABLE = rb"\*\w+\n(?::\S+ \S.*\n|(?:\[\d+:\d+\] )?-A \S.*\n|#.*\n|\n)*COMMIT\n?"
+_REST_OF_RULE = rb'(?>(?:"(?:[^"\\]|\\.)*+"|[^"\n]++)*+\n|.*\n)'  # a quoted comment can have line breaks
+_IPTABLES_TABLE = rb"\*\w+\n(?::\S+ \S.*\n|(?:\[\d+:\d+\] )?-A \S%b|#.*\n|\n)*COMMIT\n?" % _REST_OF_RULE
 _FORMS = {
     r"ip6?tables[a-z-]*-save": rb"(?:#.*\n|\n|%b)*" % _IPTABLES_TABLE,
     r"ip addr show": rb"(?:\d+: \S+ <.*\n(?:[ \t].*\n)*)+",
@@ -22,7 +23,7 @@ _FORMS = {
     r"ip -\d neigh": rb"(?:\S+ dev .+\n)*",
     r"ip -\d netconf": rb"(?:(?:inet6?|ipv[46]) \S+ .+\n|\n)*",
     r"ip xfrm policy": rb"(?:(?:src |\s).*\n)*",
-    r"ipset save": rb"(?:(?:create|add) \S+ .+\n)*",
+    r"ipset save": rb"(?:(?:create|add) \S+ %b)*" % _REST_OF_RULE,
     r"ipvsadm -Sn": rb"(?:-[Aa] .+\n)*",
     r"ss -Hlntu": rb"(?:\S+ +\S+ +\d+ +\d+ .+\n)*",
     r"tc -s qdisc": rb"(?:qdisc .+\n(?:.*\n)*)?",
@@ -59,8 +60,10 @@ def _check_runs(output: bytes) -> None:
 
 
 def _check_form(command: str, output: bytes) -> None:
-    if command.startswith(("nft -j ", "ip -j ")):
-        json_decoder(msgspec.Raw).decode(output)
+    if command.startswith("nft -j "):
+        json_decoder(dict[str, list[msgspec.Raw]]).decode(output)
+    elif command.startswith("ip -j "):
+        json_decoder(list[dict[str, msgspec.Raw]]).decode(output)
     elif command.startswith("ovs-vsctl ") and "--format=json" in command:
         parse_table(output.partition(b"\n")[0])
     for start, form in _FORMS.items():
