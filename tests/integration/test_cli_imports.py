@@ -25,6 +25,7 @@ print(json.dumps([status, sorted(sys.modules)]), file=sys.stderr)
 SCREEN = {"textual", "ko_tui.app"}
 CLUSTER = {
     "yaml",
+    "kubernetes",
     "urllib3",
     "websocket",
     "msgspec",
@@ -66,7 +67,7 @@ def imported(directory: Path, *words: str) -> tuple[int, set[str]]:
         (
             ["--demo", "trace", "default/client", "svc/web", "tcp", "80"],
             0,
-            SCREEN | {"urllib3", "websocket"},
+            SCREEN | {"kubernetes", "urllib3", "websocket"},
         ),
         (
             ["explain", "--match", "ip4", "--check"],

@@ -12,6 +12,7 @@ import pytest
 
 from tests.integration.e2e.terminal import Terminal
 from tests.support.folders import ROOT
+from tests.support.lab.handle import ApiOnlyLab
 
 MISSING = [name for name in ("micromamba", "mmdebstrap") if not shutil.which(name)]
 pytestmark = [
@@ -59,3 +60,16 @@ def test_on_a_bastion(bastion: list[str], tmp_path: Path) -> None:
         terminal.wait("Status", "Pods")
         terminal.keys("2")
         terminal.wait("client", "10.16.0.10")
+
+
+def test_it_logs_in_to_a_cluster(bastion: list[str]) -> None:
+    with_network = bastion[bastion.index("chroot") :]
+    with ApiOnlyLab() as lab:
+        shutil.copy(lab.kubeconfig, Path(with_network[1]) / "root/kubeconfig")
+        output = subprocess.check_output(
+            [*with_network, "ko-tui", "--kubeconfig", "/root/kubeconfig", "preflight", "--json"]
+        )
+    assert [test["enforced"] for test in json.loads(output)["admission_policy"]] == [
+        False,
+        False,
+    ]  # both execs ran

@@ -7,13 +7,22 @@ import shutil
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from tests.integration.e2e.pseudoterminal import Pseudoterminal
 from tests.integration.e2e.terminal import PROGRAM
-from tests.support.logins.kubeconfigs import ACCEPTED, REFUSED, Case
-from tests.support.logins.servers import Servers, running_servers
+from tests.support.logins.kubeconfigs import (
+    ACCEPTED,
+    ACCEPTED_BY_KO_TUI,
+    API,
+    READ_DIFFERENTLY,
+    REFUSED,
+    REFUSED_BY_KO_TUI,
+    Case,
+)
+from tests.support.logins.servers import Servers, encoded, running_servers
 
 KUBECTL = shutil.which("kubectl") or ""
 CASES = ACCEPTED | REFUSED
@@ -34,7 +43,7 @@ def run_on_terminal(home: Path, command: Sequence[str]) -> bytes:
         return terminal.written
 
 
-def observe(command: Sequence[str], case: Case, servers: Servers, folder: Path) -> dict[str, object]:
+def observe(command: Sequence[str], case: Case, servers: Servers, folder: Path) -> dict[str, Any]:
     servers.reset()
     plugin_run = folder / "run"
     plugin_run.unlink(missing_ok=True)
@@ -54,12 +63,30 @@ def observe(command: Sequence[str], case: Case, servers: Servers, folder: Path) 
     return seen | {"saved": path.read_bytes() != original and subprocess.check_output(view, text=True)}
 
 
+def expected_result(name: str, servers: Servers, folder: Path) -> dict[str, Any]:
+    """Return what kubectl does with a case, with the known differences of the package."""
+    seen = observe([KUBECTL, "version"], CASES[name], servers, folder)
+    assert bool(seen["requests"]) == (name in ACCEPTED)
+    if equivalent := (ACCEPTED_BY_KO_TUI | READ_DIFFERENTLY).get(name):
+        seen = observe([KUBECTL, "version"], equivalent, servers, folder)
+    if name in REFUSED_BY_KO_TUI:
+        seen["requests"] = set()
+    elif name == "password":
+        header = ("authorization", f"Basic {encoded('älice:p:w'.encode('latin-1'))}")
+        seen["requests"] = {(*request[:-1], header) for request in seen["requests"]}
+    elif name == "plugin v1alpha1":
+        seen["plugin"][0]["apiVersion"] = f"{API}/v1alpha1"
+    elif seen["plugin"] and (cluster := seen["plugin"][0]["spec"].get("cluster")):
+        del cluster["certificate-authority-data"]
+        cluster["certificate-authority"] = str(folder / "ca")
+    return seen
+
+
 @pytest.mark.sample(every=20)
 @pytest.mark.parametrize("name", CASES)
-def test_ko_tui_logs_in_as_kubectl_does(name: str, tmp_path: Path) -> None:
+def test_each_kubeconfig_has_its_expected_result(name: str, tmp_path: Path) -> None:
     with running_servers(tmp_path) as servers:
         (tmp_path / "home").mkdir()
         shutil.copy(tmp_path / "ca", tmp_path / "home")
-        expected = observe([KUBECTL, "version"], CASES[name], servers, tmp_path)
-        assert bool(expected["requests"]) == (name in ACCEPTED)
+        expected = expected_result(name, servers, tmp_path)
         assert observe([*PROGRAM, "pods"], CASES[name], servers, tmp_path) == expected

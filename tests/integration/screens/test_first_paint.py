@@ -53,6 +53,7 @@ def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Pat
     imported = set(json.loads(done.stdout.splitlines()[0]))
     assert "ko_tui.screens.status.screen" in imported
     late = (
+        "kubernetes",
         "urllib3",
         "websocket",
         "msgspec",

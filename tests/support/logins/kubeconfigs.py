@@ -207,3 +207,41 @@ REFUSED = {
         "auth-provider: {name: gcp, config: {access-token: a, expiry: '2099-01-01T00:00:00Z'}}"
     ),
 }
+
+# The cases in which the package kubernetes differs from kubectl, in the three groups of docs/safety.md.
+REFUSED_BY_KO_TUI = (
+    "nulls",
+    "an entry without a name",
+    "insecure as y",
+    "key without a certificate",
+    "token like a date",
+    "username alone",
+    "plugin that prints YAML",
+)
+# Each of the following has a kubeconfig for which kubectl does the same, or nearly so.
+ACCEPTED_BY_KO_TUI = {
+    "another kind": Case(),
+    "another apiVersion": Case(),
+    "colors as a string": Case(),
+    "two users with one name": Case(),
+    "a wrong type in another user": Case(),
+    "authority twice": Case(),
+    "authority data with a space": Case(),
+    "token with a line break": Case(),
+    "token and password": Case(),
+    "proxy without a scheme": ACCEPTED["http proxy"],
+    "certificate twice": Case(CERTIFICATE),
+    "key twice": Case(CERTIFICATE),
+    "token as a number": Case("token: '1e3'"),
+    "plugin v1 without a mode": Case(plugin()),
+    "plugin with an unknown mode": Case(plugin()),
+    "plugin v1alpha1": Case(plugin()),
+    "plugin and oidc": Case(plugin()),
+    "oidc without an issuer": ACCEPTED["oidc with a valid token"],
+}
+READ_DIFFERENTLY = {
+    "server with a password": Case(),
+    "tokenFile and token": Case(),
+    "plugin with args and env": Case(plugin("args: [a, 'b c'], env: [{name: REGION, value: eu}]", "Never")),
+    **{name: ACCEPTED[name] for name in ("password", "plugin with cluster info", "plugin with an extension")},
+}
