@@ -1,6 +1,4 @@
-# Permissions of ko-tui, profile operator.
-# Note: exec into a pod of Kube-OVN's DaemonSets can amount to root on its node. Without the
-# admission policy, ko-tui's read-only mode guards against mistakes, not against the user.
+# Permissions of ko-tui. Exec into a pod of Kube-OVN's DaemonSets amounts to root on its node.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

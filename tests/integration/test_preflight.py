@@ -17,7 +17,7 @@ from ko_tui.cli.entry import main
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.support.lab.api.identity import User
 from tests.support.lab.handle import ApiOnlyLab
-from tests.support.rbac_resources import RBAC
+from tests.support.rbac_resources import RBAC, WITH_POLICIES
 
 __all__ = ["lab", "module_lab"]
 CENTRAL = "ovn-central-5f7b8d9c6d-2kx7p"
@@ -110,3 +110,26 @@ def test_advice_has_the_namespace_of_kube_ovn(
     monkeypatch.setattr("ko_tui.backend.access.cluster.connection.Cluster.namespace", "kube-ovn")
     assert main(["--kubeconfig", str(lab.kubeconfig), "--context", "noexec", "preflight"]) == 1
     assert "ko-tui rbac --read-only --kube-ovn-namespace kube-ovn" in capsys.readouterr().out
+
+
+def test_preflight_shows_whether_the_policy_is_enforced(capsys: pytest.CaptureFixture[str]) -> None:
+    policy, policy_binding, *roles = rbac_objects("read-only")
+    reader = ("--as", "alice", "--as-group", "ko-tui:read-only", "--read-only-strict")
+
+    def preflight(*options: str) -> tuple[int, set[bool | None], list[str]]:
+        status = main(["--kubeconfig", str(lab.kubeconfig), *options, "preflight", "--json"])
+        result = json.loads(capsys.readouterr().out)
+        enforced = {test["enforced"] for test in result["admission_policy"]}
+        return status, enforced, [finding["key"] for finding in result["findings"]]
+
+    with ApiOnlyLab() as lab, opened(lab) as admin:
+        for item in (*roles, policy):
+            admin.create(WITH_POLICIES[item["kind"]], item["metadata"].get("namespace", ""), item)
+        assert preflight(*reader) == (1, {False}, ["preflight.no_policy"])
+        admin.create(WITH_POLICIES[policy_binding["kind"]], "", policy_binding)
+        assert preflight(*reader) == (0, {True}, [])
+        assert preflight() == (0, {False}, [])  # an administrator
+        lab.faults.add(
+            "http_status", code=403, message='admission webhook "other" denied the request', path="/exec"
+        )
+        assert preflight(*reader) == (3, {None}, ["preflight.policy_unknown"])

@@ -19,6 +19,9 @@ from ko_tui.backend.access.guard.tables import (
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import ProgramStartError
 from ko_tui.backend.commands.ko.log.archive import LINUX
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.pods import pod_netns
+from ko_tui.backend.model.names.lookup import find_endpoint
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import NODES
 
@@ -89,14 +92,13 @@ NODE = (
     "gobgp neighbor",
     "ethtool -k ovn0",
     "pkill -TERM -f ^timeout\x20-k\x202\x2099[.]123456\x20",
-    "arping -c 1 -C 1 -i ovn0 100.64.0.1",
-    "ndisc6 -q -n -r 1 -1 fd00:100:64::1 ovn0",
     "/kube-ovn/kube-ovn-acl-sample listen --group-id=142",
 )  # fmt: skip
 
 
 DROPS = (*DROPPING, "table=8 reg0=0x8000/0x8000")
 WRITES = ("tail", "-c", "1", "-F", "/etc/ovn/ovnsb_db.db")  # never ends; test_replica.py runs it
+IN_PODS = ("arping -c 3 -C 1 -i eth0 10.16.0.1", "ndisc6 -q -n -r 3 -1 fd00:10:16::1 eth0")
 WITH_TLS = (
     "openssl x509 -noout -dates -in /var/run/tls/cert",
     "grep -c BEGIN.CERTIFICATE /var/run/tls/cacert",
@@ -105,7 +107,7 @@ MAY_BE_ABSENT = {
     "/usr/sbin/ip6tables-nft", "iptables-legacy-save",
     "/usr/sbin/iptables-nft", "/kube-ovn/kube-ovn-acl-sample", "gobgp",
     "ip6tables-nft-save", "iptables-nft-save",
-    "nft", "arping", "ethtool", "ipset", "ipvsadm", "ipsec", "ndisc6",
+    "nft", "ethtool", "ipset", "ipvsadm", "ipsec",
 }  # fmt: skip
 
 
@@ -130,7 +132,7 @@ def state(lab: RunningLab) -> list[str]:
 
 
 def test_an_example_for_every_entry() -> None:
-    examples = [words(line) for line in (*CENTRAL, *NODE, *WITH_TLS)] + [DROPS, WRITES]
+    examples = [words(line) for line in (*CENTRAL, *NODE, *IN_PODS, *WITH_TLS)] + [DROPS, WRITES]
     assert not [e for e in examples if find_fixed(e) is None]
     assert not [entry.words for entry in FIXED if not any(entry.matches(e) for e in examples)]
 
@@ -152,6 +154,10 @@ def test_they_run_and_change_nothing(running_lab: RunningLab) -> None:
                     absent.add(words(line)[0])
                 else:
                     assert run.exit_code is not None, line
+        client = find_endpoint(session, "client", "default")
+        for line in IN_PODS:
+            argv = ("nsenter", f"--net={pod_netns(current_model(session), client)}", *words(line))
+            assert session.run_on_node(client.node, argv, timeout=20).exit_code == 0, line
         assert COMPLETE.issubset(session.run(session.ovs(NODES[1].name), DROPS).stdout.splitlines())
     finally:
         session.close()

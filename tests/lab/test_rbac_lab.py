@@ -17,7 +17,7 @@ from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_pattern
 from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.access.source import PODS, Cancel, ForbiddenError, PodRef, Resource, program_name
+from ko_tui.backend.access.source import PODS, Cancel, ForbiddenError, PodRef, program_name
 from ko_tui.backend.commands.ko.diagnose.checks import diagnose
 from ko_tui.backend.commands.ko.env_check import env_check
 from ko_tui.backend.commands.ko.log.archive import collect_logs as collect_logs
@@ -33,21 +33,16 @@ from ko_tui.errors import PolicyRefusal
 from tests.support.lab.api.identity import User
 from tests.support.lab.running import RunningLab
 from tests.support.lab.upgrade import upgraded
-from tests.support.rbac_resources import RBAC
+from tests.support.rbac_resources import WITH_POLICIES
 
 pytestmark = pytest.mark.lab
-POLICY = ("admissionregistration.k8s.io", "v1")
-KINDS = RBAC | {
-    "ValidatingAdmissionPolicy": Resource(*POLICY, "validatingadmissionpolicies", False),
-    "ValidatingAdmissionPolicyBinding": Resource(*POLICY, "validatingadmissionpolicybindings", False),
-}
 
 
 @pytest.fixture(scope="module")
 def member(running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     admin = open_live(str(running_lab.kubeconfig), "admin")
     for item in rbac_objects("read-only"):
-        admin.create(KINDS[item["kind"]], item["metadata"].get("namespace", ""), item)
+        admin.create(WITH_POLICIES[item["kind"]], item["metadata"].get("namespace", ""), item)
     admin.close()
     running_lab.server.authenticator.tokens["on-call"] = User("on-call", ("ko-tui:read-only",))
     content = yaml.safe_load(running_lab.kubeconfig.read_text())
@@ -126,6 +121,11 @@ def test_a_refused_capture_names_the_profile_that_allows_it(member: Cluster) -> 
     request = CaptureRequest((find_endpoint(member, "client", "default"),), seconds=1)
     with pytest.raises(CaptureFailed, match="ko-tui rbac --capture"):
         capture(member, request, cancel=Cancel(), on_seen=lambda _packet: None)
+
+
+def test_a_refused_connection_test_names_the_profile_that_allows_it(member: Cluster) -> None:
+    checks = diagnose(member, "IPPorts", "tcp-10.16.0.13-8080").checks
+    assert checks and all("ko-tui rbac --probe" in check.next_step for check in checks)
 
 
 def test_writing_is_refused_here_and_there(member: Cluster) -> None:

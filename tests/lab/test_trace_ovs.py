@@ -25,6 +25,7 @@ from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse
+from tests.support.admission import as_sent
 from tests.support.folders import ROOT
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import until
@@ -171,7 +172,7 @@ def test_what_runs_passes_the_policy_that_a_cluster_can_enforce(session: Cluster
     assert {run.tool for run in runs} == {"ovs-vsctl", "ovs-appctl", "ovs-ofctl"}
     lines = [re.compile(line.expression) for line in read_only_patterns()]
     for run in runs:
-        assert any(line.match(SEPARATOR.join(run.argv)) for line in lines), run.argv
+        assert any(line.match(SEPARATOR.join(as_sent(run.argv))) for line in lines), run.argv
 
 
 def test_counts_have_the_rates_of_the_last_looks(session: Cluster, lab_cluster: Lab) -> None:

@@ -3,15 +3,25 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Sequence
 
 import pytest
 import yaml
 
-from ko_tui.backend.access.guard.rbac import rbac_yaml
+from ko_tui.backend.access.guard.rbac import rbac_objects, rbac_yaml
+from ko_tui.backend.access.kube.exec import with_time_limit
+from ko_tui.backend.access.kube.exec_stream import ExecRequest
+from ko_tui.backend.access.source import PodRef
 from tests.support.folders import FIXTURES
 from tests.support.lab.api.admission import Admission
 
 CORPUS = FIXTURES / "policy"
+LIMIT = ("timeout", "-k", "2", "8")
+
+
+def as_sent(argv: Sequence[str]) -> list[str]:
+    """Return a command with the time limit that ko-tui adds to it."""
+    return with_time_limit(ExecRequest(PodRef("kube-system", "pod"), argv))
 
 
 def corpus(name: str) -> list[tuple[str, ...]]:
@@ -28,7 +38,7 @@ QUERY = [words for words in ALLOWED if "query" in words]
 def policies() -> dict[str, Admission]:
     found = {}
     for profile in ("read-only", "capture", "probe"):
-        loaded = yaml.safe_load_all(rbac_yaml(profile))
+        loaded = yaml.safe_load_all(rbac_yaml(rbac_objects(profile)))
         found[profile] = Admission(next(o for o in loaded if o["kind"] == "ValidatingAdmissionPolicy"))
     return found
 

@@ -20,6 +20,7 @@ from ko_tui.backend.access.guard import capture
 from ko_tui.backend.access.guard.check import check_argv
 from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
 from ko_tui.backend.access.guard.probe import PROGRAM
+from ko_tui.backend.access.guard.tables import PINGER_WITH_TARGETS, POLICY_TEST
 from ko_tui.backend.access.kube.exec import with_time_limit
 from ko_tui.backend.access.kube.exec_stream import ExecRequest
 from ko_tui.backend.access.source import ExecResult, PodRef, Source, program_name
@@ -30,18 +31,22 @@ violations: list[str] = []
 
 
 @cache
-def _expressions(profile: str) -> list[Any]:
+def _expressions(profile: str) -> list[tuple[int, Any]]:
+    """Return the expression of each known command, after the longest text that the policy compares with it."""
     text = (DEPLOY / f"rbac-{profile}.yaml").read_text().replace("''", "'")  # as YAML quotes it
-    return [re2.compile(found) for found in re.findall(r"variables\.line\.matches\(r'([^']+)'\)", text)]
+    tests = re.findall(r"<= (\d+) && variables\.line\.matches\(r'([^']+\$)'\)", text)
+    return [(int(length), re2.compile(expression)) for length, expression in tests]
 
 
 def is_admitted(argv: Sequence[str]) -> bool:
     """Return whether the read-only policy admits a command; for captures and the probe, whether theirs does."""
     profile = "capture" if program_name(argv) == "tcpdump" or capture.PROGRAM[-1] in argv else "read-only"
-    if PROGRAM[-1] in argv:
+    if PROGRAM[-1] in argv or PINGER_WITH_TARGETS.matches(argv[4:]):
         profile = "probe"
     line = "\x1f".join(argv)
-    return any(expression.search(line) for expression in _expressions(profile))
+    return any(
+        len(line) <= length and expression.search(line) for length, expression in _expressions(profile)
+    )
 
 
 @cache
@@ -49,7 +54,7 @@ def violation(argv: tuple[str, ...], mode: Mode) -> str:
     """Return who refuses a command as it is sent; "" when it may run."""
     if not check_argv(argv, mode=mode).allowed:
         return f"the guard ({mode})"
-    return "" if is_admitted(argv) else "the admission policy"
+    return "" if is_admitted(argv) or POLICY_TEST.matches(argv[4:]) else "the admission policy"
 
 
 class CheckedSource:

@@ -239,6 +239,10 @@ class ForbiddenError(ClusterError):
     title = N_("Not allowed by the cluster's RBAC")
 
 
+class NotInProfileError(ForbiddenError):
+    """The admission policy of ``ko-tui rbac`` does not admit this command."""
+
+
 class NotFoundError(ClusterError):
     """404: no such object, or this cluster does not have this kind."""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
@@ -9,6 +10,7 @@ from ko_tui.render.lines import text_lines
 from ko_tui.render.page import Block, Page, text_block
 
 if TYPE_CHECKING:
+    from ko_tui.backend.commands.admin.enforcement import Enforcement
     from ko_tui.backend.commands.admin.preflight import PermissionRow, Preflight, PreflightResult
 
 _ALLOWED = {True: "yes", False: "no ", None: "?  "}
@@ -29,7 +31,17 @@ def render_preflight(result: PreflightResult, query: Preflight, page: Page) -> l
     verdict = problems or [tr("All permissions for reading are granted.")]
     reasons = dict.fromkeys(row.problem for row in result.permissions if row.problem)
     rows = map(_permission_text, result.permissions)
-    return [*text_lines(*verdict, *reasons), text_block([heading, *rows, footer])]
+    policy = _policy_text(result.admission_policy)
+    return [*text_lines(*verdict, *reasons, policy), text_block([heading, *rows, footer])]
+
+
+def _policy_text(tests: Sequence[Enforcement]) -> str:
+    if all(test.enforced for test in tests):
+        return tr("Admission policy: enforced. A command outside the allowlist was refused.")
+    if ran_in := [test.component for test in tests if test.enforced is False]:
+        return tr("Admission policy: not enforced for this user in {components}.", components=ran_in)
+    problem = next(test.problem for test in tests if test.enforced is None)
+    return tr("Admission policy: not checked. {problem}", problem=problem)
 
 
 def _permission_text(row: PermissionRow) -> str:

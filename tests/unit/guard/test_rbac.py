@@ -25,7 +25,8 @@ from ko_tui.backend.access.guard.tables import LIST_NAT_CHAINS, LIST_NFT_TABLES,
 from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
 from ko_tui.backend.model.packets.capture import CaptureRequest, script_argv
 from ko_tui.cli.entry import main
-from tests.support.admission import ALLOWED, CAPTURER, QUERY, READER, REFUSED, policies
+from tests.support.admission import ALLOWED, CAPTURER, LIMIT, QUERY, READER, REFUSED, as_sent, policies
+from tests.support.exec_check import is_admitted
 from tests.support.folders import ROOT
 from tests.support.lab.api.admission import Admission
 
@@ -36,7 +37,7 @@ CAPTURE = re2.compile(capture_pattern().expression)
 
 
 def matched(words: tuple[str, ...], *, capture: bool = True) -> bool:
-    line = SEPARATOR.join(words)
+    line = SEPARATOR.join(as_sent(words))
     if any(c < " " or c == "\x7f" for word in words for c in word):
         return False
     return any(e.search(line) for e in LINES) or (capture and bool(CAPTURE.search(line)))
@@ -133,13 +134,11 @@ def test_only_the_chain_of_a_service_can_be_named(start: str) -> None:
 
 @pytest.mark.parametrize("read", [(*LIST_NFT_TABLES, "nat"), (*LIST_NAT_CHAINS, "iptables-nft", "common")])
 def test_the_longest_batch_is_within_the_cost_limit(read: tuple[str, ...]) -> None:
-    """A match costs a tenth of the text's length times a quarter of the expression's. The limit is a million."""
     commands: list[tuple[str, ...]] = []
     for argv in (read, ("nsenter", f"--net=/var/run/netns/cni-{'0' * 36}", *LINKS)):
         while len(commands) < MAX_COMMANDS and fits_in_url([*commands, argv]):
             commands.append(argv)
-    [expression] = [pattern.expression for pattern in read_only_patterns() if NEXT in pattern.programs]
-    assert len(SEPARATOR.join(batch_argv(commands))) / 10 * len(expression) / 4 < 950_000
+    assert is_admitted(as_sent(batch_argv(commands)))
 
 
 # -- the policy as the API server evaluates it ---------------------------------------------------------------------
@@ -148,7 +147,7 @@ def test_the_longest_batch_is_within_the_cost_limit(read: tuple[str, ...]) -> No
 @pytest.mark.parametrize("count", [MAX_COMMANDS, MAX_COMMANDS + 1])
 def test_the_size_of_a_batch_is_limited(policies: dict[str, Admission], count: int) -> None:
     argv = batch_argv([LINKS] * count)
-    is_admitted = policies["read-only"].admits({"command": list(argv)}, READER)
+    is_admitted = policies["read-only"].admits({"command": as_sent(argv)}, READER)
     assert is_admitted == check_argv(argv).allowed == (count == MAX_COMMANDS)
 
 
@@ -156,7 +155,7 @@ def test_capture_is_a_profile_of_its_own(policies: dict[str, Admission]) -> None
     capture = {"command": ["timeout", "-k", "2", "60.123456", "tcpdump", "-nn", "-i", "eth0", "-w", "-"]}
     assert not policies["read-only"].admits(capture, READER)
     assert policies["capture"].admits(capture, CAPTURER)
-    assert not policies["capture"].admits({"command": ["tcpdump", "-z", "sh"]}, CAPTURER)
+    assert not policies["capture"].admits({"command": [*LIMIT, "tcpdump", "-z", "sh"]}, CAPTURER)
 
 
 @pytest.mark.parametrize(
@@ -175,7 +174,9 @@ def test_probe_is_a_profile_of_its_own(
 ) -> None:
     argv = ["nsenter", "--net=/run/netns/cni-1", *PROGRAM[:-1], script, *arguments.split()]
     admitting = [
-        name for name, policy in policies.items() if policy.admits({"command": argv}, [f"ko-tui:{name}"])
+        name
+        for name, policy in policies.items()
+        if policy.admits({"command": as_sent(argv)}, [f"ko-tui:{name}"])
     ]
     assert admitting == (["probe"] if is_valid else [])
     assert check_argv(argv).allowed is is_valid
@@ -185,14 +186,65 @@ def test_probe_is_a_profile_of_its_own(
 def test_the_capture_script_needs_the_profile_for_captures(policies: dict[str, Admission]) -> None:
     argv = list(script_argv("eth0", CaptureRequest((), ("tcp port 80",))))
     admitting = {
-        name for name, policy in policies.items() if policy.admits({"command": argv}, [f"ko-tui:{name}"])
+        name
+        for name, policy in policies.items()
+        if policy.admits({"command": as_sent(argv)}, [f"ko-tui:{name}"])
     }
     assert admitting == {"capture", "probe"}
     assert check_argv(argv).allowed and not check_argv(argv, mode="strict").allowed
     assert not any(re2.fullmatch(pattern, argv[2]) for pattern in tables.CAPTURE.words[3:])
     argv[2] = "pass"
     assert not check_argv(argv).allowed
-    assert not policies["capture"].admits({"command": argv}, ["ko-tui:capture"])
+    assert not policies["capture"].admits({"command": as_sent(argv)}, ["ko-tui:capture"])
+
+
+PINGER = "timeout -k 2 8 /kube-ovn/kube-ovn-pinger --mode=job"
+ARPING = "arping -c 3 -C 1 -i eth0 127.0.0.1"
+
+
+@pytest.mark.parametrize(
+    ("command", "pod", "profiles"),
+    [
+        (PINGER, "kube-ovn-pinger", ["read-only", "probe"]),
+        (PINGER, "kube-ovn-cni", []),
+        (f"{PINGER} --target-ip-ports=tcp-127.0.0.1-9", "kube-ovn-pinger", ["probe"]),
+        (f"{PINGER} --target-ip-ports=tcp-127.0.0.1-9", "kube-ovn-cni", []),
+        (f"{PINGER} --external-address=127.0.0.1", "kube-ovn-pinger", []),
+        (f"timeout -k 2 8 nsenter --net=/run/netns/a {ARPING}", "kube-ovn-cni", ["read-only", "probe"]),
+        (f"timeout -k 2 8 {ARPING}", "kube-ovn-cni", []),
+        (shlex.join(as_sent(tables.POLICY_TEST.words)), "kube-ovn-cni", []),
+    ],
+)
+def test_who_may_send_packets(
+    policies: dict[str, Admission], command: str, pod: str, profiles: list[str]
+) -> None:
+    for name in ("read-only", "probe"):
+        refusal = policies[name].refusal(
+            {"command": command.split()}, [f"ko-tui:{name}"], pod=f"kube-system/{pod}-a"
+        )
+        assert (refusal is None) == (name in profiles)
+
+
+@pytest.mark.parametrize("seconds", [None, "0", "00", "0.0", "10000", "1800.123456"])
+def test_every_command_needs_a_time_limit(policies: dict[str, Admission], seconds: str | None) -> None:
+    limit = ["timeout", "-k", "2", seconds] if seconds else []
+    command = [*limit, "tail", "-c", "1", "-F", "/etc/ovn/ovnnb_db.db"]
+    assert policies["read-only"].admits({"command": command}, READER) == (seconds == "1800.123456")
+
+
+def test_exec_is_granted_by_a_second_step(capsys: pytest.CaptureFixture[str]) -> None:
+    assert (
+        main(["--kube-ovn-namespace", "ovn", "--central-namespace", "hcp", "rbac", "--group", "it's ops"])
+        == 0
+    )
+    printed = capsys.readouterr()
+    bindings = [item for item in yaml.safe_load_all(printed.out) if item["kind"] == "RoleBinding"]
+    assert [binding["subjects"] for binding in bindings] == [[], [], []]
+    check, *grants = map(shlex.split, printed.err.partition("run: ")[2].split("&&"))
+    assert check[-2:] == ["ko-tui-read-only", "ko-tui-read-only-nft"]
+    assert [grant[-3:] for grant in grants] == [
+        [name, "--group", "it's ops"] for name in ("ovn", "hcp", "kube-system")
+    ]
 
 
 def test_each_profile_asks_for_no_more_than_it_needs() -> None:
@@ -221,7 +273,7 @@ def test_names_and_groups_can_be_chosen(capsys: pytest.CaptureFixture[str]) -> N
 def test_the_files_in_deploy_are_what_the_command_prints(profile: Profile) -> None:
     """After a change of the lists: ``ko-tui rbac --PROFILE > deploy/rbac-PROFILE.yaml``."""
     kept = ROOT / "deploy" / f"rbac-{profile}.yaml"
-    assert kept.read_text() == rbac_yaml(profile)
+    assert kept.read_text() == rbac_yaml(rbac_objects(profile))
 
 
 @given(st.text(st.characters(codec="ascii", exclude_categories=("Cc",)), max_size=30))
@@ -237,7 +289,9 @@ def test_only_the_listing_of_nftables_runs_beside_kube_proxy(profile: Profile) -
     admission = Admission(policy)
 
     def admits(pod: str, command: str) -> bool:
-        return admission.refusal({"command": command.split()}, [f"ko-tui:{profile}"], pod=pod) is None
+        return (
+            admission.refusal({"command": as_sent(command.split())}, [f"ko-tui:{profile}"], pod=pod) is None
+        )
 
     assert admits("kube-system/kube-proxy-a", "nft -j list table ip6 kube-proxy")
     assert admits("kube-ovn/ovs-ovn-a", "ip addr show")

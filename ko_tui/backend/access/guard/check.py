@@ -20,7 +20,7 @@ from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
-_TIME_LIMIT = regex(r"\d{1,6}(\.\d{1,6})?")
+_TIME_LIMIT = regex(tables.TIME_LIMIT)
 _NETNS = regex(tables.NETNS_OPTION)
 
 Guard = Callable[[Sequence[str]], None]
@@ -63,7 +63,7 @@ def check_argv(argv: Sequence[str], *, mode: Mode = READ_ONLY) -> Decision:
     if not in_pod_network and _is_allowed_batch(split_batch(command), mode):
         return _allow(argv[1:], "batch")
     fixed = tables.find_fixed(command)
-    if fixed is None or (in_pod_network and not fixed.in_pods):
+    if fixed is None or (not fixed.in_pods if in_pod_network else fixed.only_in_pods):
         return _check_other_command(command, in_pod_network, mode)
     if mode == STRICT and (fixed.probe or not fixed.strict):
         problem = tr("sends packets") if fixed.probe else tr("is outside the strict allowlist")

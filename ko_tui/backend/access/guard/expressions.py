@@ -19,8 +19,10 @@ SEPARATOR = "\x1f"
 _SEP = r"\x1f"
 _OPERAND = r"[^\x1f-][^\x1f]*"  # an argument that does not look like an option
 _OPERANDS = rf"({_SEP}{_OPERAND})*"
-_TIMEOUT = rf"(timeout{_SEP}-k{_SEP}2{_SEP}[0-9]{{1,6}}(\.[0-9]{{1,6}})?{_SEP})?"
-_NETNS = rf"(nsenter{_SEP}{tables.NETNS_OPTION}{_SEP})?"
+TIME_LIMITED = f"^timeout{_SEP}-k{_SEP}2{_SEP}{tables.TIME_LIMIT}{_SEP}"  # the start of every expression
+_IN_POD = f"nsenter{_SEP}{tables.NETNS_OPTION}{_SEP}"
+_NETNS = f"({_IN_POD})?"
+_INTERPRETERS = ("sh", "python3")
 # A packet in hex would have side effects, so a flow must contain a character that is not a hex digit.
 _FLOW = r"[^\x1f-][^\x1f]*[^0-9A-Fa-f\s\x1f][^\x1f]*|[^0-9A-Fa-f\s\x1f-][^\x1f]*"
 # Outside its strings, a condition has no colon or brace, so it cannot add a key to its operation, or an operation.
@@ -29,26 +31,46 @@ _TABLE_COMMANDS = ("list", "find", "get")
 
 
 class ArgvPattern(Struct, frozen=True):
-    """``expression`` matches a whole argv. If there are ``programs``, each such argv contains one of them."""
+    """``expression`` matches a whole argv.
+
+    If there are ``programs``, the argv starts one of them, after ``timeout`` and ``nsenter``. It must also contain
+    ``word``, and run in a pod whose name starts with ``pod_prefix``, if these are set.
+    """
 
     expression: str
     programs: tuple[str, ...] = ()
+    word: str | None = None
+    pod_prefix: str | None = None
 
 
 def read_only_patterns() -> list[ArgvPattern]:
-    """Return a pattern for each tool, daemon and fixed command. An argv may run if one of them matches."""
-    # Long commands are first: an expression's cost grows with the argv, and the API server stops at the first match.
-    patterns = [ArgvPattern(_select_query(), ("ovsdb-client",)), ArgvPattern(_batch(), (batch.NEXT,))]
-    patterns += [ArgvPattern(_ctl(tool), (tool,)) for tool in tables.CTL]
-    patterns += [ArgvPattern(_appctl(daemon), ("ovs-appctl", "ovn-appctl")) for daemon in tables.APPCTL]
-    patterns += [ArgvPattern(fixed, ("sh",) if fixed.startswith("sh") else ()) for fixed in _fixed_commands()]
-    patterns += [ArgvPattern(expression) for expression in _other_tools()]
-    return [ArgvPattern(f"^{_TIMEOUT}{pattern.expression}$", pattern.programs) for pattern in patterns]
+    """Return the patterns of all tools, daemons and fixed commands. An argv may run if one of them matches.
+
+    Those for long commands are first: in the policy, each pattern leaves less room for the later ones of its program.
+    """
+    scripts = [command for command in tables.FIXED if command.words[0] in _INTERPRETERS]
+    short_commands = [_fixed(command) for command in tables.FIXED if command not in scripts]
+    about = f"{_one_of(tables.ABOUT_TOOLS)}{_SEP}{_one_of(tables.COMMANDS['about'])}"
+    return [
+        ArgvPattern(_whole(_select_query()), ("ovsdb-client",)),
+        ArgvPattern(_whole(_batch()), ("sh",)),
+        *(ArgvPattern(_whole(_fixed(script)), script.words[:1]) for script in scripts),
+        *(ArgvPattern(_whole(_ctl(tool)), (tool,)) for tool in tables.CTL),
+        *(ArgvPattern(_whole(_appctl(daemon)), ("ovs-appctl", "ovn-appctl")) for daemon in tables.APPCTL),
+        *(ArgvPattern(_whole(*expressions), (tool,)) for tool, expressions in _other_tools().items()),
+        pinger_pattern(tables.PINGER),
+        ArgvPattern(_whole(about, *short_commands)),
+    ]
+
+
+def pinger_pattern(command: tables.FixedCommand) -> ArgvPattern:
+    """Return the pattern for a run of the pinger in its own pod. Other pods have it too, on the node's network."""
+    return ArgvPattern(_whole(_words(command)), command.words[:1], pod_prefix="kube-ovn-pinger-")
 
 
 def capture_pattern() -> ArgvPattern:
     """Return the pattern for tcpdump, in the network of the container or of a pod."""
-    return ArgvPattern(f"^{_TIMEOUT}{_NETNS}tcpdump{_tail(tables.OPTIONS['tcpdump'])}$", ("tcpdump",))
+    return ArgvPattern(_whole(f"{_NETNS}tcpdump{_tail(tables.OPTIONS['tcpdump'])}"), ("tcpdump",))
 
 
 def script_pattern(program: Sequence[str], command: tables.FixedCommand) -> ArgvPattern:
@@ -58,7 +80,12 @@ def script_pattern(program: Sequence[str], command: tables.FixedCommand) -> Argv
     """
     python, options, script = program
     words = _words(tables.FixedCommand((python, options, _OPERAND, *command.words[len(program) :])))
-    return ArgvPattern(f"^{_TIMEOUT}{_NETNS}{words}$", (script,))
+    return ArgvPattern(_whole(_NETNS + words), (python,), word=script)
+
+
+def _whole(*commands: str) -> str:
+    """Return the expression for a whole argv: a time limit, and then one of these commands."""
+    return f"{TIME_LIMITED}({'|'.join(commands)})$"
 
 
 def _select_query() -> str:
@@ -72,7 +99,7 @@ def _select_query() -> str:
 
 def nft_listing_expression() -> str:
     """Return the expression for the only command that runs in the pod of kube-proxy."""
-    return f"^{_words(tables.FixedCommand(tables.NFT_LISTING))}$"
+    return _whole(_words(tables.FixedCommand(tables.NFT_LISTING)))
 
 
 def _ctl(tool: str) -> str:
@@ -134,25 +161,32 @@ def _appctl_arguments(command: str) -> str:
     return _tail(patterns) if patterns else _OPERANDS
 
 
-def _other_tools() -> list[str]:
+def _other_tools() -> dict[str, list[str]]:
     ofctl = tables.OPTIONS["ovs-ofctl"]
     dpctl = tables.OPTIONS["ovs-dpctl"]
     client = tables.OPTIONS["ovsdb-client"]
     file_tool = tables.OPTIONS["ovsdb-tool"]
     trace = tables.OPTIONS["ovn-trace"]
     commands = tables.COMMANDS
-    return [
-        _call("ovs-ofctl", ofctl, _one_of(commands["ovs-ofctl"]), tables.BRIDGE) + _tail(ofctl),
-        _call("ovs-dpctl", dpctl, _one_of(commands["ovs-dpctl"] - {"show"})) + _tail(dpctl),
-        _call("ovs-dpctl", dpctl, "show") + _tail(dpctl, tables.DATAPATH),
-        _call("ovsdb-client", client, _one_of(commands["ovsdb-client"] - {"query"}))
-        + f"({_SEP}{tables.OVSDB_SERVER})?"
-        + _tail(client, tables.NAME),
-        _call("ovsdb-tool", file_tool, _one_of(commands["ovsdb-tool"] - {"query"}), tables.OVSDB_FILE)
-        + _tail(file_tool, tables.OVSDB_FILE),
-        f"{_one_of(tables.ABOUT_TOOLS)}{_SEP}{_one_of(commands['about'])}",
-        f"({_call('ovn-trace', trace, _OPERAND)}|{_call('ovn-trace', trace, _OPERAND, _OPERAND)})",
-    ]
+    return {
+        "ovs-ofctl": [
+            _call("ovs-ofctl", ofctl, _one_of(commands["ovs-ofctl"]), tables.BRIDGE) + _tail(ofctl)
+        ],
+        "ovs-dpctl": [
+            _call("ovs-dpctl", dpctl, _one_of(commands["ovs-dpctl"] - {"show"})) + _tail(dpctl),
+            _call("ovs-dpctl", dpctl, "show") + _tail(dpctl, tables.DATAPATH),
+        ],
+        "ovsdb-client": [
+            _call("ovsdb-client", client, _one_of(commands["ovsdb-client"] - {"query"}))
+            + f"({_SEP}{tables.OVSDB_SERVER})?"
+            + _tail(client, tables.NAME)
+        ],
+        "ovsdb-tool": [
+            _call("ovsdb-tool", file_tool, _one_of(commands["ovsdb-tool"] - {"query"}), tables.OVSDB_FILE)
+            + _tail(file_tool, tables.OVSDB_FILE)
+        ],
+        "ovn-trace": [_call("ovn-trace", trace, _OPERAND), _call("ovn-trace", trace, _OPERAND, _OPERAND)],
+    }
 
 
 def _batch() -> str:
@@ -169,14 +203,10 @@ def _words(command: tables.FixedCommand) -> str:
     )
 
 
-def _fixed_commands() -> list[str]:
-    expressions = []
-    for command in tables.FIXED:
-        expression = _words(command)
-        expressions.append(_NETNS + expression if command.in_pods else expression)
-    options = f"({_SEP}({_ascii_digits('|'.join(tables.PINGER_OPTIONS))}))*"
-    expressions.append(f"{tables.PINGER}{options}{_SEP}--mode=job{options}")
-    return expressions
+def _fixed(command: tables.FixedCommand) -> str:
+    if command.only_in_pods:
+        return _IN_POD + _words(command)
+    return _NETNS + _words(command) if command.in_pods else _words(command)
 
 
 def _call(program: str, patterns: OptionPatterns, *operands: str) -> str:

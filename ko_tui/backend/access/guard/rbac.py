@@ -3,10 +3,17 @@
 RBAC controls who may exec, but not which commands, and exec into the Open vSwitch or CNI container is equivalent to
 root on its node. The ValidatingAdmissionPolicy closes that gap for a group of users: the API server then admits only
 the commands that ko-tui itself would run in read-only mode.
+
+``kubectl apply`` continues after an error, so a file could create a role without its policy. The printed RoleBindings
+therefore have no subjects. A second step adds the group, if the policy exists.
 """
 
 from __future__ import annotations
 
+import math
+import shlex
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Literal
 
@@ -15,9 +22,11 @@ import yaml
 from ko_tui.backend.access.guard import capture, probe, tables
 from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT
 from ko_tui.backend.access.guard.expressions import (
+    TIME_LIMITED,
     ArgvPattern,
     capture_pattern,
     nft_listing_expression,
+    pinger_pattern,
     read_only_patterns,
     script_pattern,
 )
@@ -30,21 +39,36 @@ PROFILES: tuple[Profile, ...] = ("read-only", "capture", "probe", "operator")
 # Kinds of kubeovn.io that ko-tui shows in addition to KINDS.
 OTHER_KINDS = ("dnsnameresolvers",)
 _PROXY_NAMESPACE = "kube-system"
+_POLICY = "ValidatingAdmissionPolicy"
+_MATCH_COST = 980_000  # of the million that the API server allows for one expression
 
 
-def rbac_yaml(
-    profile: Profile, *, namespace: str = "kube-system", central_namespace: str = "", group: str = ""
-) -> str:
-    """Return the objects of a profile as one YAML stream for ``kubectl apply -f -``."""
-    header = (
-        f"# Permissions of ko-tui, profile {profile}.\n"
-        "# Note: exec into a pod of Kube-OVN's DaemonSets can amount to root on its node. Without the\n"
-        "# admission policy, ko-tui's read-only mode guards against mistakes, not against the user.\n"
-    )
-    manifests = rbac_objects(profile, namespace=namespace, central_namespace=central_namespace, group=group)
-    return header + "---\n".join(
-        yaml.safe_dump(manifest, sort_keys=False, width=100_000) for manifest in manifests
-    )
+def rbac_yaml(objects: Sequence[JsonObject]) -> str:
+    """Return the objects of a profile for ``kubectl apply -f -``, without what :func:`grant_command` adds."""
+    comments = [
+        "Permissions of ko-tui. Exec into a pod of Kube-OVN's DaemonSets amounts to root on its node."
+    ]
+    if command := grant_command(objects):
+        comments += [
+            "This file grants no exec. Each time that it was applied without errors, run:",
+            *command.splitlines(),
+        ]
+        objects = [{**item, "subjects": []} if item["kind"] == "RoleBinding" else item for item in objects]
+    header = "".join(f"# {line}\n" for line in comments)
+    return header + "---\n".join(yaml.safe_dump(item, sort_keys=False, width=100_000) for item in objects)
+
+
+def grant_command(objects: Sequence[JsonObject]) -> str | None:
+    """Return the shell command that lets the group exec if its policies exist; None for a profile without any."""
+    policies = [item["metadata"]["name"] for item in objects if item["kind"] == _POLICY]
+    if not policies:
+        return None
+    commands = [["kubectl", "get", f"{_POLICY},{_POLICY}Binding".lower(), *policies]]
+    for item in objects:
+        if item["kind"] == "RoleBinding":
+            binding = ["rolebinding", item["metadata"]["name"], "-n", item["metadata"]["namespace"]]
+            commands.append(["kubectl", "set", "subject", *binding, "--group", item["subjects"][0]["name"]])
+    return " &&\n".join(map(shlex.join, commands))
 
 
 def rbac_objects(
@@ -57,11 +81,6 @@ def rbac_objects(
     """
     group = group or f"ko-tui:{profile}"
     plurals = [kind.resource.plural for kind in KINDS.values() if kind.resource.group == "kubeovn.io"]
-    patterns = read_only_patterns()
-    if profile == "probe":
-        patterns.insert(0, script_pattern(probe.PROGRAM, tables.PROBE))
-    if profile in ("capture", "probe"):
-        patterns = [script_pattern(capture.PROGRAM, tables.CAPTURE), *patterns, capture_pattern()]
     *roles, operator_rules, central_role, central_binding, central_operator_rules, policy, policy_binding = (
         fill_manifests(
             Path(__file__).with_suffix(".yaml"),
@@ -72,14 +91,15 @@ def rbac_objects(
             kinds=list(dict.fromkeys((*plurals, *OTHER_KINDS))),
             is_member=f"{cel_string(group)} in request.userInfo.groups",
             is_small_batch=f"size(variables.words.filter(w, w == {cel_string(NEXT)})) <= {MAX_COMMANDS}",
-            is_known=" || ".join(map(_cel_test, patterns)),
+            has_time_limit=_cel_test([ArgvPattern(TIME_LIMITED)]),
+            is_known=_cel_test(profile_patterns(profile)),
         )
     )
     if central_namespace not in ("", namespace):
         roles += [central_role, central_binding]
     for_proxy = [] if _PROXY_NAMESPACE in (namespace, central_namespace) else _proxy_objects(profile, group)
     if profile != "operator":
-        return [*roles, policy, policy_binding, *for_proxy]
+        return [policy, policy_binding, *roles, *for_proxy]
     namespaced_role = next(role for role in roles if role["kind"] == "Role")
     namespaced_role["rules"] += operator_rules
     central_role["rules"] += central_operator_rules
@@ -95,15 +115,50 @@ def _proxy_objects(profile: Profile, group: str) -> list[JsonObject]:
         group=group,
         is_member=f"{cel_string(group)} in request.userInfo.groups",
         is_in_namespace=f"request.namespace == {cel_string(_PROXY_NAMESPACE)}",
-        is_listing=rf"object.command.join('\x1f').matches({cel_string(nft_listing_expression())})",
+        is_listing=_cel_test([ArgvPattern(nft_listing_expression())]),
     )
 
 
-def _cel_test(pattern: ArgvPattern) -> str:
-    """Return the CEL test for a pattern. Testing for the program first avoids the cost of the long expressions."""
-    match = f"variables.line.matches({cel_string(pattern.expression)})"
-    programs = ", ".join(map(cel_string, pattern.programs))
-    return f"(variables.words.exists(w, w in [{programs}]) && {match})" if programs else match
+def profile_patterns(profile: Profile) -> list[ArgvPattern]:
+    """Return the patterns of the commands that a profile's policy admits."""
+    patterns = []
+    if profile == "probe":
+        patterns += [script_pattern(probe.PROGRAM, tables.PROBE), pinger_pattern(tables.PINGER_WITH_TARGETS)]
+    if profile in ("capture", "probe"):
+        patterns += [script_pattern(capture.PROGRAM, tables.CAPTURE), capture_pattern()]
+    return patterns + read_only_patterns()
+
+
+def with_length_limits(patterns: Sequence[ArgvPattern]) -> Iterator[tuple[ArgvPattern, int]]:
+    """Yield each pattern with the length of the longest joined argv that the policy compares with it.
+
+    A match costs a tenth of the text's length times a quarter of the expression's (seen with Kubernetes 1.34). Beyond
+    its limit, the API server responds with 422 and the whole expression. Only the last pattern may lack programs.
+    """
+    costs: Counter[str] = Counter()  # program -> cost of ten characters, for all its patterns so far
+    for pattern in patterns:
+        earlier = max((costs[program] for program in pattern.programs or costs), default=0)
+        cost = earlier + math.ceil(len(pattern.expression) / 4)
+        for program in pattern.programs:
+            costs[program] = cost
+        yield pattern, _MATCH_COST // cost * 10 - 1
+
+
+def _cel_test(patterns: Sequence[ArgvPattern]) -> str:
+    """Return the CEL expression for whether one of the patterns matches."""
+    tests = (" && ".join(_conditions(pattern, length)) for pattern, length in with_length_limits(patterns))
+    return " || ".join(f"({test})" for test in tests)
+
+
+def _conditions(pattern: ArgvPattern, max_length: int) -> Iterator[str]:
+    if pattern.programs:
+        yield f"variables.program in [{', '.join(map(cel_string, pattern.programs))}]"
+    if pattern.word:
+        yield f"{cel_string(pattern.word)} in variables.words"
+    if pattern.pod_prefix:
+        yield f"request.name.startsWith({cel_string(pattern.pod_prefix)})"
+    yield f"size(variables.line) <= {max_length}"
+    yield f"variables.line.matches({cel_string(pattern.expression)})"
 
 
 def cel_string(text: str) -> str:

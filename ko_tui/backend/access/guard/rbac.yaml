@@ -78,8 +78,11 @@ spec:
   matchConditions:
   - {name: members-of-the-group, expression: $is_member}
   variables:
-  - {name: words, expression: 'has(object.command) ? object.command : []'}
+  # Every command starts with "timeout -k 2 SECONDS". Too many words would exceed the cost limit, so they count as none.
+  - {name: words, expression: 'has(object.command) && size(object.command) <= 2000 ? object.command : []'}
   - {name: line, expression: 'variables.words.join(''\x1f'')'}
+  - {name: start, expression: 'size(variables.words) > 4 && variables.words[4] == ''nsenter'' ? 6 : 4'}
+  - {name: program, expression: 'size(variables.words) > variables.start ? variables.words[variables.start] : '''''}
   validations:
   - expression: request.subResource == 'exec'
     message: 'ko-tui: only exec is allowed.'
@@ -90,11 +93,14 @@ spec:
   - expression: variables.words.all(w, !w.matches(r'[\x00-\x1f\x7f]'))
     message: 'ko-tui: an argument contains a control character.'
     reason: Forbidden
+  - expression: $has_time_limit
+    message: 'ko-tui: a command must start with timeout -k 2 SECONDS (1 to 9999), and must not be too long.'
+    reason: Forbidden
   - expression: $is_small_batch
     message: 'ko-tui: a batch has too many commands.'
     reason: Forbidden
   - expression: $is_known
-    message: 'ko-tui: this is not a known read-only command.'
+    message: 'ko-tui: this is not a known read-only command, or it is too long.'
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -10,11 +10,13 @@ spec:
   matchConditions:
   - {name: members-of-the-group, expression: $is_member}
   - {name: namespace-of-kube-proxy, expression: $is_in_namespace}
+  variables:
+  - {name: line, expression: 'has(object.command) ? object.command.join(''\x1f'') : '''''}
   validations:
   - expression: request.name.matches('^kube-proxy-')
     message: 'ko-tui: in this namespace, commands run only in kube-proxy.'
     reason: Forbidden
-  - expression: size(object.command) == 6 && (!has(object.stdin) || !object.stdin) && (!has(object.tty) || !object.tty)
+  - expression: has(object.command) && size(object.command) == 10 && (!has(object.stdin) || !object.stdin) && (!has(object.tty) || !object.tty)
     message: 'ko-tui: only nft -j list table runs in kube-proxy.'
     reason: Forbidden
   - expression: $is_listing

@@ -158,18 +158,22 @@ LIST_NAT_CHAINS = (
 )
 NFT_LISTING = ("nft", "-j", "list", "table", "ip6?|inet|arp|bridge|netdev", "[A-Za-z_][A-Za-z0-9_.-]*")
 NETNS_OPTION = r"--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*"  # of nsenter
+TIME_LIMIT = r"[1-9][0-9]{0,3}(\.[0-9]{1,6})?"  # seconds of timeout(1), where 0 would mean no limit
+MAX_TIME_LIMIT = 9999
 
 
 class FixedCommand(Struct, frozen=True):
     """A command that ko-tui itself runs, as a pattern for each argument.
 
     ``probe``: it sends packets. ``strict``: strict mode allows it. ``in_pods``: it may run in a pod's network.
+    ``only_in_pods``: it must run there.
     """
 
     words: tuple[str, ...]
     probe: bool = False
     strict: bool = False
     in_pods: bool = False
+    only_in_pods: bool = False
 
     def matches(self, argv: Sequence[str]) -> bool:
         return len(argv) == len(self.words) and all(
@@ -205,23 +209,19 @@ SMALL_READS = (
     _LIST_NFT_TABLES,
     _LIST_NAT_CHAINS,
 )
+# Every profile admits FIXED. The following commands need a certain profile or pod.
 PROBE = FixedCommand((*map(re.escape, probe.PROGRAM), *probe.ARGUMENTS), probe=True, in_pods=True)
 CAPTURE = FixedCommand(
     (*map(re.escape, capture.PROGRAM), INTERFACE, "[0-9]{1,6}", "[0-9]{1,7}", "in|out|inout", capture.FILTER),
     in_pods=True,
 )
-"""These two are not among FIXED, which the read-only profile admits."""
-PINGER = "/kube-ovn/kube-ovn-pinger"
-PINGER_OPTIONS: list[str] = _ALLOWED["pinger"]
+PINGER = FixedCommand(("/kube-ovn/kube-ovn-pinger", "--mode=job"), probe=True)
+PINGER_WITH_TARGETS = FixedCommand((*PINGER.words, "--target-ip-ports=[A-Za-z0-9.:,-]+"), probe=True)
+POLICY_TEST = FixedCommand(("echo", "ko-tui", "preflight"), strict=True)
+"""No profile admits this command. If it runs, the cluster does not enforce the allow lists."""
 
 
 def find_fixed(argv: Sequence[str]) -> FixedCommand | None:
     """Return the fixed command that matches ``argv``, or None."""
-    if argv and argv[0] == PINGER:
-        is_allowed = "--mode=job" in argv and all(map(_is_pinger_option, argv[1:]))
-        return FixedCommand((PINGER,), probe=True) if is_allowed else None
-    return next((command for command in (*FIXED, PROBE, CAPTURE) if command.matches(argv)), None)
-
-
-def _is_pinger_option(argument: str) -> bool:
-    return any(re.fullmatch(pattern, argument) for pattern in PINGER_OPTIONS)
+    commands = (*FIXED, PROBE, CAPTURE, PINGER, PINGER_WITH_TARGETS, POLICY_TEST)
+    return next((command for command in commands if command.matches(argv)), None)

@@ -1,4 +1,4 @@
-"""``ko-tui preflight``: which of the permissions that ko-tui needs the user has."""
+"""``ko-tui preflight``: which of the permissions that ko-tui needs the user has, and whether a policy limits them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from ko_tui.backend.access.cluster.node_containers import NoRootContainerError
 from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError, rbac_command
 from ko_tui.backend.access.guard.permissions import PermissionCheck, check_permissions
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.access.source import PODS, Cancel
+from ko_tui.backend.commands.admin.enforcement import Enforcement, check_enforcement
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.unread import read_or
@@ -36,7 +37,10 @@ class PermissionRow(Struct, frozen=True):
 
 
 class PreflightResult(Result, frozen=True):
-    """``ok`` is whether everything that reading needs is allowed. ``namespace`` is that of Kube-OVN."""
+    """``ok`` is whether everything that reading needs is allowed, and a read-only user is limited to that.
+
+    ``namespace`` is that of Kube-OVN.
+    """
 
     context: str
     user: str
@@ -44,12 +48,13 @@ class PreflightResult(Result, frozen=True):
     permissions: Sequence[PermissionRow]
     server: str
     namespace: str
+    admission_policy: Sequence[Enforcement] = ()
 
     not_in_json: ClassVar = ("server", "namespace")
 
 
 class Preflight(Query[PreflightResult], frozen=True):
-    """Check what your user is allowed to do, and list which parts of ko-tui work."""
+    """Check what your user is allowed to do, and whether the cluster limits it to read-only commands."""
 
     reads_past: ClassVar = False
 
@@ -69,9 +74,13 @@ class Preflight(Query[PreflightResult], frozen=True):
         except KoError:  # the permission to find it is among those that are reported
             namespace = cluster.options.kube_ovn_namespace or "kube-system"
             central = cluster.options.central_namespace
-        rows = [_row(check) for check in check_permissions(cluster.source, namespace, central)]
+        checks = check_permissions(cluster.source, namespace, central)
+        rows = [_row(check) for check in checks]
         unreadable = _unreadable_nodes(cluster)
-        ok = False if unreadable else all_ok(row.allowed for row in rows if row.needed)
+        tests = check_enforcement(cluster, cancel)
+        is_limited = all_ok(test.enforced for test in tests) if _needs_policy(checks) else True
+        ok = all_ok([not unreadable, is_limited, *(row.allowed for row in rows if row.needed)])
+        command = rbac_command("read-only", namespace, central)
         return PreflightResult(
             info.label,
             info.user,
@@ -79,8 +88,30 @@ class Preflight(Query[PreflightResult], frozen=True):
             rows,
             info.server,
             namespace,
+            tests,
             ok=ok,
-            findings=[*_findings(rows, rbac_command("read-only", namespace, central)), *unreadable],
+            findings=[*_policy_findings(is_limited, command), *_findings(rows, command), *unreadable],
+        )
+
+
+def _needs_policy(checks: Sequence[PermissionCheck]) -> bool:
+    """Return whether the user may exec, but not create pods. A user who can create them is root on the nodes anyway."""
+    on_pods = [check for check in checks if check.permission.resource == PODS]
+    may_exec = any(check.allowed is not False for check in on_pods if check.permission.subresource == "exec")
+    granted = {(check.permission.verb, check.permission.subresource) for check in on_pods if check.allowed}
+    return may_exec and ("create", "") not in granted
+
+
+def _policy_findings(is_limited: bool | None, command: str) -> Iterator[Finding]:
+    if is_limited is None:
+        title = tr("Not checked: whether the cluster limits this user to read-only commands.")
+        yield Finding(Severity.UNKNOWN, "preflight.policy_unknown", title)
+    elif not is_limited:
+        yield Finding(
+            Severity.CRITICAL,
+            "preflight.no_policy",
+            tr("Read-only access is not enforced: this user can run commands as root on the nodes."),
+            next_step=tr("Ask an administrator to apply the output of: {command}", command=command),
         )
 
 

@@ -9,8 +9,8 @@ from typing import Annotated, ClassVar
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.access.guard.check import read_only_commands
-from ko_tui.backend.access.guard.rbac import Profile, rbac_yaml
-from ko_tui.backend.access.guard.tables import FIXED, PINGER, PINGER_OPTIONS
+from ko_tui.backend.access.guard.rbac import Profile, grant_command, rbac_objects, rbac_yaml
+from ko_tui.backend.access.guard.tables import FIXED, PINGER
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, TextResult, option
 from ko_tui.i18n import tr
@@ -23,7 +23,9 @@ class Rbac(Query[TextResult], frozen=True):
 
     read_only: Annotated[bool, option("read-only access (the default)", exclusive=True)] = False
     capture: Annotated[bool, option("read-only access, and packet captures", exclusive=True)] = False
-    probe: Annotated[bool, option("also packet captures and trace --probe", exclusive=True)] = False
+    probe: Annotated[bool, option("also captures, trace --probe and diagnose IPPorts", exclusive=True)] = (
+        False
+    )
     operator: Annotated[
         bool, option("also restart, kick, restore, perf and diagnose with probes", exclusive=True)
     ] = False
@@ -54,15 +56,17 @@ class Rbac(Query[TextResult], frozen=True):
                     namespace=namespace,
                 )
             )
-        return TextResult(
-            rbac_yaml(
-                self.profile,
-                namespace=namespace,
-                central_namespace=options.central_namespace,
-                group=self.group,
-            ),
-            ok=True,
+        objects = rbac_objects(
+            self.profile, namespace=namespace, central_namespace=options.central_namespace, group=self.group
         )
+        if command := grant_command(objects):
+            frontend.note(
+                tr(
+                    "The group cannot exec yet. After applying this without errors, run: {command}",
+                    command=command.replace("\n", " "),
+                )
+            )
+        return TextResult(rbac_yaml(objects), ok=True)
 
 
 def _allow_list() -> Iterator[str]:
@@ -71,6 +75,5 @@ def _allow_list() -> Iterator[str]:
         wrapper = TextWrapper(100, f"{tool}: ", _INDENT, break_on_hyphens=False)
         yield wrapper.fill(" ".join(commands))
     yield "Other commands, with a regular expression for each word:"
-    for entry in FIXED:
+    for entry in (*FIXED, PINGER):
         yield _INDENT + " ".join(entry.words)
-    yield _INDENT + " ".join([PINGER, *PINGER_OPTIONS])

@@ -9,6 +9,7 @@ import os
 import ssl
 import subprocess
 import urllib.request
+from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -94,6 +95,20 @@ class RealServer(ApiServer):
             self.store.update(self.controllers.nodes, "", node.name, self._reachable)
         self.store.listen(self._on_change)
         self.etcd.follow()
+        self._start_api_server()
+
+    @contextlib.contextmanager
+    def stopped(self) -> Iterator[None]:
+        """Kill kube-apiserver, and start it again after the block."""
+        process = self._processes.pop()
+        process.kill()
+        process.wait()
+        try:
+            yield
+        finally:
+            self._start_api_server()
+
+    def _start_api_server(self) -> None:
         self._start_program("kube-apiserver", **self._flags())
         context = ssl.create_default_context(cadata=self.authority.certificate.decode())
         self._wait(f"{self.url}/readyz", 180, context)

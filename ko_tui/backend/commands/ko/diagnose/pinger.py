@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.pods import PINGER, tool_container
+from ko_tui.backend.access.cluster.pods import PINGER, rbac_command, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import Cancel, ProgramStartError
+from ko_tui.backend.access.source import Cancel, NotInProfileError, ProgramStartError
 from ko_tui.backend.model.facts.pinger_output import Probe, parse_probes
 from ko_tui.backend.model.finding import Finding, OnFindings, Severity, unread
 from ko_tui.errors import KoError, UsageError
@@ -57,7 +57,7 @@ def run_pingers(
         cancel=cancel,
         progress=N_("{done:,} of {count:,} pingers finished"),
     ):
-        on_checks([_error_check(pod, outcome)] if isinstance(outcome, KoError) else outcome)
+        on_checks([_error_check(cluster, pod, outcome)] if isinstance(outcome, KoError) else outcome)
 
 
 def _outcome(severity: Severity, node: str, evidence: str, **facts: object) -> Finding:
@@ -74,10 +74,16 @@ def _missing_pingers(pods: list[Pod], node: str) -> list[Finding]:
     ]
 
 
-def _error_check(pod: Pod, error: KoError) -> Finding:
+def _error_check(cluster: Cluster, pod: Pod, error: KoError) -> Finding:
     if isinstance(error, ProgramStartError):
         return _outcome(
             Severity.UNKNOWN, pod.node, N_("this pod's image has no pinger at /kube-ovn/kube-ovn-pinger")
+        )
+    if isinstance(error, NotInProfileError):
+        command = rbac_command("probe", cluster.namespace, cluster.central_namespace)
+        advice = tr("Apply the output of {command}, and move the user to its group.", command=command)
+        return unread(
+            tr("Pinger"), tr("The cluster does not allow this user to run it."), advice, about=pod.node
         )
     return unread(tr("Pinger"), error.what, about=pod.node)
 
