@@ -1,4 +1,4 @@
-"""The CPU of whole commands against that of the commit that ``BASELINE`` names. Best of seven, in turn."""
+"""The CPU of whole commands against that of the commit that ``BASELINE`` names. Best of eleven, in turn."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from bench._figures import at_most
 from tests.support.lab.cluster import why_unavailable
 from tests.support.lab.running import RunningLab
 
-ROUNDS = 7
+ROUNDS = 11
 SAME = 1.05  # within the noise
 COMMANDS = {
     "live_trace": ("trace default/client 10.16.0.13 tcp 8080", 1.25),

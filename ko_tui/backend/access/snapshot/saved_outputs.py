@@ -28,8 +28,8 @@ _FORMS = {
     r"ss -Hlntu": rb"(?:\S+ +\S+ +\d+ +\d+ .+\n)*",
     r"tc -s qdisc": rb"(?:qdisc .+\n(?:.*\n)*)?",
     r"cat /proc/sys/net/": rb"-?\d.*\n",
-    r"ovs-ofctl .*dump-(?:flows|groups)": rb"(?:(?>.*?(?:ST_\w+ reply|actions=|group_id=)).*\n|\n)*",
-    r"ovs-appctl .*ofproto/trace": rb"(?s:(?>.*?\nDatapath actions: ).*\n)",
+    r"ovs-ofctl .*dump-(?:flows|groups)": rb"(?:(?>.*actions=| ?group_id=|\w+ reply).*\n|\n)*",
+    r"ovs-appctl .*ofproto/trace": rb"(?s:(?>.*\nDatapath actions: ).*\n)",
     r"ov[ns]-appctl .*cluster/status": rb"(?s:(?>.*?\nServers:).*\n)",
 }
 """The whole output of a successful command, by the start of that command."""
