@@ -34,7 +34,7 @@ _NO_ADVICE = (
     "Delete {objects}.",
     "End the restore",
     "For example: ko-tui what-if",
-    "If no kubectl or ko-tui is running",
+    "If no kubectl is running",
     "List what interrupted runs",
     "Remove a dead",
     "Remove leftovers",
