@@ -294,7 +294,15 @@ def is_inconclusive(error: KoError) -> bool:
     A stream can break or stall anywhere on its path. Only a container that is not running is conclusive.
     """
     return isinstance(
-        error, (ApiUnavailableError, NotInSnapshotError, ForbiddenError, UnauthorizedError, ExecError)
+        error,
+        (
+            ApiUnavailableError,
+            SnapshotError,
+            NotInSnapshotError,
+            ForbiddenError,
+            UnauthorizedError,
+            ExecError,
+        ),
     ) and not isinstance(error, ContainerNotFoundError)
 
 
@@ -307,6 +315,14 @@ def advice_for_inconclusive(error: KoError) -> str:
             "Check whether a proxy or load balancer in front of the API server closes WebSocket connections."
         )
     return error.next_step or tr("Try again in a moment.")
+
+
+class SnapshotError(KoError):
+    """The file is not a snapshot, is damaged, or fails a safety check."""
+
+    title = N_("The snapshot cannot be read")
+
+    exit_code = 2
 
 
 class NotInSnapshotError(ClusterError):

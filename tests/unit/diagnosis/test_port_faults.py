@@ -381,7 +381,7 @@ def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
     session = changed_model()
     session.rows("nb", "Load_Balancer", ("name",))  # it is read now
     databases, uuid = uncached(session)._databases, "6f1d5b0e-1111-4222-8333-44445555666"
-    row = {"name": "rlb", "vips": {"203.0.113.50:80": "10.17.0.5:8080"}}
+    row = {"name": "rlb", "vips": ["map", [["203.0.113.50:80", "10.17.0.5:8080"]]]}
     databases["nb"] = databases["nb"].changed([("Load_Balancer", f"{uuid}0", row)])
     (router,) = (one.uuid for one in datapaths(session).value if one.name == "ovn-cluster")
     to_pods = "ct.new && !ct.rel && ip4 && ip4.dst == 203.0.113.50 && tcp && tcp.dst == 80"

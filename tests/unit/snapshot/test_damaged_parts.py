@@ -6,6 +6,7 @@ import gzip
 import hashlib
 import io
 import json
+import zipfile
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -16,12 +17,11 @@ from ko_tui.backend.access.snapshot.archive import (
     FORMAT,
     SavedObjects,
     SavedRun,
-    SnapshotError,
     SnapshotManifest,
     write_archive,
 )
-from ko_tui.backend.access.snapshot.source import open_snapshot
-from ko_tui.backend.access.source import PODS, PodRef
+from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
+from ko_tui.backend.access.source import PODS, PodRef, SnapshotError
 from ko_tui.cli.entry import main
 from ko_tui.ovn.linux.netlink import parse_nft_tables
 from ko_tui.ovn.ovsdb.history import read_history
@@ -61,6 +61,10 @@ OUTPUTS = {
     "ip -4 rule show": b"first: from all lookup main\n",
     "ip -4 route show table all": b"default via 10.16",
     "ip -j route get 10.16.0.1": b"[7]\n",
+    "ip -6 route show table all": b"999.1/77 via x\n",
+    "ovs-ofctl --no-names dump-flows br-int": b"\n",
+    "ovn-appctl -t ovn-controller connection-status": b"\xff",
+    "ovn-appctl -t ovn-northd status": b"Sta",
     "ip -4 netconf": b"rubbish\n",
     "tc -s qdisc show": b"rubbish\n",
     "nft -j list table ip t": b'{"nftables": [',
@@ -129,3 +133,35 @@ def test_a_comment_with_a_line_break_is_not_damage(tmp_path: Path) -> None:
         b'*filter\n:INPUT ACCEPT [0:0]\n[0:0] -A INPUT -m comment --comment "one\ntwo \\"" -j DROP\nCOMMIT\n'
     )
     assert main(["snapshot", "show", str(save(tmp_path, "exec/1.out", rules, "iptables-nft-save -c"))]) == 0
+
+
+def damaged_demo(folder: Path, word: str) -> Path:
+    """Return a copy of the demo in which each command with this word has printed rubbish."""
+    path = folder / "bad.kosnap"
+    with zipfile.ZipFile(demo_path()) as demo, zipfile.ZipFile(path, "w") as copy:
+        manifest = json.loads(demo.read("manifest.json"))
+        damaged = {run.get("out") for run in manifest["runs"] if word in run["argv"]}
+        for name in manifest["members"]:
+            content = b"rubbish" if name in damaged else demo.read(name)
+            manifest["members"][name] = {"size": len(content), "sha256": hashlib.sha256(content).hexdigest()}
+            copy.writestr(name, content)
+        copy.writestr("manifest.json", json.dumps(manifest))
+    return path
+
+
+@pytest.mark.parametrize(
+    ("word", "command"),
+    [
+        ("dump-flows", "drops"),
+        ("python3", "snapshot show"),
+        ("netconf", "snapshot save {folder}/copy.kosnap --redact"),
+        ("--format=json", "status --json"),
+    ],
+)
+def test_damage_is_not_blamed_on_the_cluster(
+    word: str, command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main(["--snapshot", str(damaged_demo(tmp_path, word)), *command.format(folder=tmp_path).split()])
+    printed = "".join(capsys.readouterr())
+    assert "bad.kosnap: exec/" in printed
+    assert "chassis.silent" not in printed and "node.unreached" not in printed

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.access.snapshot.archive import SnapshotError
 from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
+from ko_tui.backend.access.source import SnapshotError
 from ko_tui.cli.entry import main
 
 

@@ -13,9 +13,9 @@ import msgspec
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
+from ko_tui.backend.access.snapshot.archive import FORMAT, Archive, write_archive
 from ko_tui.backend.access.snapshot.source import SnapshotSource, open_snapshot
-from ko_tui.backend.access.source import PODS, SERVICES, NotInSnapshotError
+from ko_tui.backend.access.source import PODS, SERVICES, NotInSnapshotError, SnapshotError
 from ko_tui.backend.commands.ko.database.backup import backup
 from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
 from ko_tui.cli.entry import main

@@ -22,9 +22,9 @@ from typing import IO, Any, BinaryIO
 import msgspec
 
 from ko_tui.backend.access.recorded import RecordedConnection
-from ko_tui.backend.access.source import RequestCancelledError
-from ko_tui.errors import KoError, reason_of
-from ko_tui.i18n import N_, encode_phrase, tr
+from ko_tui.backend.access.source import RequestCancelledError, SnapshotError
+from ko_tui.errors import reason_of
+from ko_tui.i18n import encode_phrase, tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import NewFile
@@ -47,14 +47,6 @@ SPOOL_BYTES = 4 << 20  # a larger member is kept in a temporary file until it is
 CHUNK = 1 << 20
 _MEMBER_NAME = regex(r"(?:db/(?:nb|sb)\.db|objects/\d{1,6}\.json|exec/\d{1,6}\.(?:out|err))")
 _ZIP_ERRORS = (OSError, zipfile.BadZipFile, zlib.error, EOFError, RuntimeError, ValueError, OverflowError)
-
-
-class SnapshotError(KoError):
-    """The file is not a snapshot, is damaged, or fails a safety check."""
-
-    title = N_("The snapshot cannot be read")
-
-    exit_code = 2
 
 
 class ArchiveMember(msgspec.Struct, frozen=True):

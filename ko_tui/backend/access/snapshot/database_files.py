@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
-from ko_tui.backend.access.snapshot.archive import SnapshotError
+from ko_tui.backend.access.source import SnapshotError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import schema_name
 

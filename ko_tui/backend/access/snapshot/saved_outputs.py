@@ -4,22 +4,25 @@ from __future__ import annotations
 
 import re
 from string import ascii_letters, digits
+from textwrap import shorten
 
 import msgspec
 
+from ko_tui.backend.access.guard.tables import LIST_NFT_TABLES
 from ko_tui.backend.access.snapshot.archive import Archive, SavedRun
 from ko_tui.i18n import tr
+from ko_tui.ovn.linux.netlink import parse_nft_tables
 from ko_tui.ovn.ovsdb.rows import parse_table
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
-_REST_OF_RULE = rb'(?>(?:"(?:[^"\\]|\\.)*+"|[^"\n]++)*+\n|.*\n)'  # a quoted comment can have line breaks
+_REST_OF_RULE = rb'(?>(?>(?:"(?:[^"\\]|\\.)*"|[^"\n]++)*)\n|.*\n)'  # a quoted comment can have line breaks
 _IPTABLES_TABLE = rb"\*\w+\n(?::\S+ \S.*\n|(?:\[\d+:\d+\] )?-A \S%b|#.*\n|\n)*COMMIT\n?" % _REST_OF_RULE
 _FORMS = {
     r"ip6?tables[a-z-]*-save": rb"(?:#.*\n|\n|%b)*" % _IPTABLES_TABLE,
     r"ip addr show": rb"(?:\d+: \S+ <.*\n(?:[ \t].*\n)*)+",
     r"ip -\d rule": rb"(?:\d+:\s.+\n)*",
-    r"ip -\d route": rb"(?:(?:[a-z]+ )?(?:default|[\da-f.:/]++)(?: .*)?\n|\s.*\n)*",
+    r"ip -\d route": rb"(?:(?:[a-z]+ )?(?:default|(?:\d+(?:\.\d+){3}|[\da-f]*:[\da-f.:]+)(?:/\d+)?)(?: .*)?\n|\s.*\n)*",
     r"ip -\d neigh": rb"(?:\S+ dev .+\n)*",
     r"ip -\d netconf": rb"(?:(?:inet6?|ipv[46]) \S+ .+\n|\n)*",
     r"ip xfrm policy": rb"(?:(?:src |\s).*\n)*",
@@ -29,6 +32,10 @@ _FORMS = {
     r"tc -s qdisc": rb"(?:qdisc .+\n(?:.*\n)*)?",
     r"cat /proc/sys/net/": rb"-?\d.*\n",
     r"ovs-ofctl .*dump-(?:flows|groups)": rb"(?:(?>.*actions=| ?group_id=|\w+ reply).*\n|\n)*",
+    r"ovs-ofctl .*--no-names dump-flows br-int$": rb"\s*\S(?s:.*)",  # even an empty bridge has a header
+    r"ovn-appctl .*(?:connection-|debug/)status": rb"(?:(?:not )?connected|running|paused)\n?",
+    r"ov[ns]-appctl .*(?:ovn-northd |get-db-storage-)status": rb"[Ss]tatus: (?s:.+)",
+    r"ovs-ofctl .*dump-aggregate": rb"(?s:.*)flow_count=\d+\n",
     r"ovs-appctl .*ofproto/trace": rb"(?s:(?>.*\nDatapath actions: ).*\n)",
     r"ov[ns]-appctl .*cluster/status": rb"(?s:(?>.*?\nServers:).*\n)",
 }
@@ -43,9 +50,11 @@ def read_output(archive: Archive, run: SavedRun) -> bytes:
     """Return the standard output of a command. Raises SnapshotError if the command cannot have printed it."""
     output = archive.read(run.out)
     command = _NSENTER.sub("", " ".join(run.argv))
-    with archive.decoding(f"{run.out} ({run.pod}: {command[:60]})".lstrip()):
+    with archive.decoding(f"{run.out} ({run.pod}: {shorten(command, 60, placeholder=' ...')})".lstrip()):
         if "gzip" in run.argv:
             archive.check_gzip(run.out)
+        elif not run.exit_code and LIST_NFT_TABLES[-1] in run.argv:
+            parse_nft_tables(output.decode())
         elif not run.exit_code and not command.startswith(_FREE_TEXT):
             _check_runs(output)
             _check_form(command, output)
@@ -65,7 +74,7 @@ def _check_form(command: str, output: bytes) -> None:
     elif command.startswith("ip -j "):
         json_decoder(list[dict[str, msgspec.Raw]]).decode(output)
     elif command.startswith("ovs-vsctl ") and "--format=json" in command:
-        parse_table(output.partition(b"\n")[0])
+        parse_table(output.partition(b"\n")[0].decode())
     for start, form in _FORMS.items():
         if re.match(start, command) and not re.match(rb"(?>%b)\Z" % form, output):
             raise ValueError(tr("it is truncated or has an unknown format"))

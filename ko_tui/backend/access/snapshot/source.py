@@ -27,7 +27,6 @@ from ko_tui.backend.access.snapshot.archive import (
     Archive,
     SavedObjects,
     SavedRun,
-    SnapshotError,
 )
 from ko_tui.backend.access.snapshot.database_files import find_database_files
 from ko_tui.backend.access.snapshot.file_warnings import file_warnings, redaction_warnings
@@ -41,6 +40,7 @@ from ko_tui.backend.access.source import (
     OnBytes,
     PodRef,
     Resource,
+    SnapshotError,
     SourceInfo,
     WatchEvent,
 )

@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.all_nodes import NODES_READ, NotStartedError,
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import Cancel, ExecCancelledError, NotInSnapshotError
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, NotInSnapshotError, SnapshotError
 from ko_tui.backend.commands.drops.rules import ROUTINE_REASONS, RuleResolver
 from ko_tui.backend.model.facts import kernel_counters
 from ko_tui.backend.model.facts.drop_counters import (
@@ -208,7 +208,8 @@ def read_drop_counters(
 
     These are ``only`` some nodes, however many, or else at ``most`` so many of a live cluster: the ``same_nodes`` as
     in the previous report, or the next in turn. A node that cannot be read is listed in ``failed``. Raises
-    NotInSnapshotError for a saved cluster without flows, and ClusterError if the pods cannot be listed.
+    NotInSnapshotError for a saved cluster without flows, SnapshotError for damaged ones, and ClusterError if the pods
+    cannot be listed.
     """
     nodes = sorted(only or {Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
     taken_at = now()
@@ -304,6 +305,8 @@ def _read_nodes(
     for node, result in map_parallel(nodes, read, cancel=cancel, late=late, progress=NODES_READ):
         if isinstance(result, (NotStartedError, ExecCancelledError)):
             continue
+        if isinstance(result, SnapshotError):
+            raise result
         if isinstance(result, KoError):
             failed[node] = result.what
         else:

@@ -204,6 +204,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
                     ),
                     tr("Choose another name."),
                 )
+            source.verify()
             return _redact(source.archive, Path(self.file), frontend)
 
     def _show(self, frontend: Frontend) -> SnapshotContents | DatabaseContents:
@@ -230,9 +231,6 @@ def _saved(path: Path, manifest: SnapshotManifest) -> SavedSnapshot:
 
 def _redact(archive: Archive, path: Path, frontend: Frontend) -> SavedSnapshot:
     """Write a redacted copy. The list of replacements goes to ko-tui's own folder, so that it is not shared with it."""
-    for run in archive.manifest.runs:
-        if "gzip" in run.argv:
-            archive.check_gzip(run.out)
     manifest, replacements = redact_snapshot(archive, path)
     for warning in redaction_warnings(manifest):
         frontend.note(warning.text)

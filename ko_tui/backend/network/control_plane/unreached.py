@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ko_tui.backend.access.source import NotInSnapshotError, advice_for_inconclusive
+from ko_tui.backend.access.source import NotInSnapshotError, SnapshotError, advice_for_inconclusive
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.nodes import NoResponse, bridge, controller_status, flow_count, unready_nodes
@@ -65,13 +65,13 @@ class DatabasesUnreached(Unreached, frozen=True):
 @Kubelets.check
 @fact("components")  # it reads the whole budget
 def check_reached(model: Model, kubelets: Kubelets) -> Sequence[Problem]:
-    """Check that commands have run on each ready node, unless a snapshot lacks it."""
+    """Check that commands have run on each ready node, unless a snapshot lacks it or is damaged."""
     failed = dict(_node_errors(model))
     errors = {node: (error.what, advice_for_inconclusive(error)) for node, error in failed.items()}
     errors = _central_errors(model) | {node: error for node, error in errors.items() if error[1]}
     if not errors:
         return []
-    known = {node for node, error in failed.items() if isinstance(error, NotInSnapshotError)}
+    known = {node for node, error in failed.items() if isinstance(error, (NotInSnapshotError, SnapshotError))}
     known.update(read_or((), unready_nodes, model))
     variant = DatabasesUnreached if are_unknown(known_members(model)) else Unreached
     # Without the pod's name, the same error on many nodes is written once.

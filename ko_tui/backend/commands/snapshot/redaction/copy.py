@@ -27,11 +27,10 @@ from ko_tui.backend.access.snapshot.archive import (
     SavedObjects,
     SavedRun,
     SaveFailure,
-    SnapshotError,
     SnapshotManifest,
     write_archive,
 )
-from ko_tui.backend.access.source import CRDS, EVENTS
+from ko_tui.backend.access.source import CRDS, EVENTS, SnapshotError
 from ko_tui.backend.commands.snapshot.redaction.connections import redact_connection
 from ko_tui.backend.commands.snapshot.redaction.databases import redact_database
 from ko_tui.backend.commands.snapshot.redaction.objects import (

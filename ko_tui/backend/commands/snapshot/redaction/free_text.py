@@ -14,8 +14,9 @@ from ko_tui.backend.commands.snapshot.redaction.vocabulary import public_list, p
 from ko_tui.util.regex import any_of, regex
 
 _ESCAPED = r'(?>(?:[^"\\]|\\.)*)'
-QUOTED = f'"{_ESCAPED}"'
-_STRING = regex(f'"({_ESCAPED})"')
+_OPENING = r'(?<!\\)"'  # a search from each escaped quote would take quadratic time
+QUOTED = f'{_OPENING}{_ESCAPED}"'
+_STRING = regex(f'{_OPENING}({_ESCAPED})"')
 _ANY_ADDRESS = any_of(MAC, rf"\[?{IP}\]?(?:[:/][0-9]+)?")
 _ADDRESS = regex(_ANY_ADDRESS)
 _NOT_IN_LISTS = regex(r"=|[^\s,;{]\s+[^\s,;}]")
@@ -28,8 +29,8 @@ _COMMENT = regex(
         r' comment "([^"]*)',  # ipset, which has no escapes
         rf'"(?:comment|prefix|ifalias)": ?"({_ESCAPED})',  # the JSON of nft and ip
         r"(?m:^) +alias (.*(?:\n(?!\d+: \S+: <|    ).+)*)",  # ip
-        r"\bSimple <(.*)>",  # tc
-        r" \(aka (.*)\)",  # ovn-nbctl show
+        r"\bSimple <(.*?)>?(?m:$)",  # tc
+        r" \(aka (.*?)\)?(?m:$)",  # ovn-nbctl show
     )
 )
 _LOG_FIELDS = r"\|\d+\|\w+|\b[IWEF]\d{4} [\d:.]+ +\d+|\.(?:go|c):\d+"

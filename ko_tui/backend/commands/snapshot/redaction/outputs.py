@@ -30,7 +30,7 @@ from ko_tui.util.regex import any_of, named_groups, regex
 LineRedactor = Callable[[TextRedactor, str], str]
 
 _ATOM = rf'{QUOTED}|[^\s",={{}}]+'
-_SETTING = regex(rf"({_ATOM})=({_ATOM})")
+_SETTING = regex(rf"(?<![^\s,])({_ATOM})=({_ATOM})")
 _SETTINGS_LINE = regex(rf"( *(?:{any_of(*SETTINGS_COLUMNS)} *: )?)\{{(.*)\}}")
 _FIREWALL_TOOL = regex(r"ip6?tables\S*|nft|ipset")
 _TRACE_STAGE = regex(r"^( *\d+\. .*?)(, priority \d+, uuid \w+)?$")

@@ -17,7 +17,7 @@ _VALUES = {
     "mac": MAC,
     "time": r"(?:\d{4}-\d\d-\d\dT)?\d\d:\d\d:\d\d(?:\.\d{1,9})?Z?",
     "hex": r"0[xX][0-9a-fA-F]+",
-    "reversed_ipv6": r"[0-9a-fA-F](?:\.[0-9a-fA-F])+(?=\.ip6\.arpa)",
+    "reversed_ipv6": r"[0-9a-fA-F](?:\.[0-9a-fA-F]){1,31}(?=\.ip6\.arpa)",
     "part_of_address": r"[0-9a-fA-F]{2,4}(?::[0-9a-fA-F]{1,4}){3,}(?!\.\d)",
     "grouped_number": r"[0-9a-fA-F]{4}(?:[-.][0-9a-fA-F]{4}){2,}",  # an account, or a MAC address on a switch
 }
