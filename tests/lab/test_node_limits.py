@@ -49,14 +49,15 @@ class CountingSession(Cluster):
     def __init__(self, lab: RunningLab) -> None:
         self.runs: list[CommandRun] = []
         self._lab = lab
-        lab.server.audit.clear()
+        self._earlier_requests = len(lab.audit)
         source = open_live(str(lab.kubeconfig), "admin")
         super().__init__(source, SessionOptions(timing=PATIENT), audit=lambda run, *_: self.runs.append(run))
 
     def execs(self, pods: str = "") -> int:
         """Return the number of execs that the API server got for the pods whose names start like this."""
         return sum(
-            request.path.endswith("/exec") and f"/pods/{pods}" in request.path for request in self._lab.audit
+            request.path.endswith("/exec") and f"/pods/{pods}" in request.path
+            for request in self._lab.audit[self._earlier_requests :]
         )
 
     def nodes_that_ran(self, word: str) -> list[str]:
@@ -98,13 +99,13 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
 def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
     session: CountingSession, running_lab: RunningLab
 ) -> None:
-    running_lab.server.audit.clear()
+    earlier = len(running_lab.audit)
     with session.question():
         results = reach(session, TraceRequest("everybody", "prod/api-6b9f7"))
         reach(session, TraceRequest("everybody", "default/server"))
     assert sum("arping" in run.argv for run in session.runs) <= 1  # OVN may have learned the address
     assert len({result.source.namespace for result in results if result.key == "acl"}) > 1
-    kinds = {request.path.split("/")[-2] for request in running_lab.audit if request.verb == "get"}
+    kinds = {request.path.split("/")[-2] for request in running_lab.audit[earlier:] if request.verb == "get"}
     assert kinds.isdisjoint({"namespaces", "subnets"})
     assert not [run.argv for run in session.runs if "query" in run.argv]
 

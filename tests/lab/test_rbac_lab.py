@@ -18,6 +18,7 @@ from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import PODS, Cancel, ForbiddenError, PodRef, program_name
+from ko_tui.backend.commands.admin.enforcement import check_enforcement
 from ko_tui.backend.commands.ko.diagnose.checks import diagnose
 from ko_tui.backend.commands.ko.env_check import env_check
 from ko_tui.backend.commands.ko.log.archive import collect_logs as collect_logs
@@ -31,6 +32,7 @@ from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import PolicyRefusal
 from tests.support.lab.api.identity import User
+from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.upgrade import upgraded
 from tests.support.rbac_resources import WITH_POLICIES
@@ -52,6 +54,7 @@ def member(running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) ->
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(path.parent))
         session = open_session(SessionOptions(kubeconfig=str(path), context="admin"))
+        until(lambda: check_enforcement(session, Cancel())[0].enforced, "the policy")
         yield session
         session.close()
 

@@ -31,8 +31,12 @@ def render_preflight(result: PreflightResult, query: Preflight, page: Page) -> l
     verdict = problems or [tr("All permissions for reading are granted.")]
     reasons = dict.fromkeys(row.problem for row in result.permissions if row.problem)
     rows = map(_permission_text, result.permissions)
-    policy = _policy_text(result.admission_policy)
-    return [*text_lines(*verdict, *reasons, policy), text_block([heading, *rows, footer])]
+    policy = [_policy_text(result.admission_policy)]
+    if result.ok and any(test.enforced is False for test in result.admission_policy):
+        policy.append(
+            tr("That is expected for an administrator. To test a group, add --as test --as-group GROUP.")
+        )
+    return [*text_lines(*verdict, *reasons, *policy), text_block([heading, *rows, footer])]
 
 
 def _policy_text(tests: Sequence[Enforcement]) -> str:

@@ -240,7 +240,7 @@ def test_exec_is_granted_by_a_second_step(capsys: pytest.CaptureFixture[str]) ->
     printed = capsys.readouterr()
     bindings = [item for item in yaml.safe_load_all(printed.out) if item["kind"] == "RoleBinding"]
     assert [binding["subjects"] for binding in bindings] == [[], [], []]
-    check, *grants = map(shlex.split, printed.err.partition("run: ")[2].split("&&"))
+    check, _pause, *grants = map(shlex.split, printed.err.partition("\n")[2].split("&&"))
     assert check[-2:] == ["ko-tui-read-only", "ko-tui-read-only-nft"]
     assert [grant[-3:] for grant in grants] == [
         [name, "--group", "it's ops"] for name in ("ovn", "hcp", "kube-system")

@@ -50,7 +50,7 @@ def rbac_yaml(objects: Sequence[JsonObject]) -> str:
     ]
     if command := grant_command(objects):
         comments += [
-            "This file grants no exec. Each time that it was applied without errors, run:",
+            "Applying this file leaves the group without exec. After each successful apply, run:",
             *command.splitlines(),
         ]
         objects = [{**item, "subjects": []} if item["kind"] == "RoleBinding" else item for item in objects]
@@ -64,6 +64,7 @@ def grant_command(objects: Sequence[JsonObject]) -> str | None:
     if not policies:
         return None
     commands = [["kubectl", "get", f"{_POLICY},{_POLICY}Binding".lower(), *policies]]
+    commands.append(["sleep", "3"])  # kube-apiserver 1.34 does not enforce a new policy at once
     for item in objects:
         if item["kind"] == "RoleBinding":
             binding = ["rolebinding", item["metadata"]["name"], "-n", item["metadata"]["namespace"]]
@@ -92,6 +93,7 @@ def rbac_objects(
             is_member=f"{cel_string(group)} in request.userInfo.groups",
             is_small_batch=f"size(variables.words.filter(w, w == {cel_string(NEXT)})) <= {MAX_COMMANDS}",
             has_time_limit=_cel_test([ArgvPattern(TIME_LIMITED)]),
+            not_known=f"ko-tui: this is not a known read-only command, or it is too long ({tables.POLICY_REVISION}).",
             is_known=_cel_test(profile_patterns(profile)),
         )
     )

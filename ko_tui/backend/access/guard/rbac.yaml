@@ -100,7 +100,7 @@ spec:
     message: 'ko-tui: a batch has too many commands.'
     reason: Forbidden
   - expression: $is_known
-    message: 'ko-tui: this is not a known read-only command, or it is too long.'
+    message: $not_known
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -217,6 +217,8 @@ CAPTURE = FixedCommand(
 )
 PINGER = FixedCommand(("/kube-ovn/kube-ovn-pinger", "--mode=job"), probe=True)
 PINGER_WITH_TARGETS = FixedCommand((*PINGER.words, "--target-ip-ports=[A-Za-z0-9.:,-]+"), probe=True)
+POLICY_REVISION = "revision 2"
+"""Part of the policy's refusal. Raise it when the policy stops admitting something, so that preflight notices."""
 POLICY_TEST = FixedCommand(("echo", "ko-tui", "preflight"), strict=True)
 """No profile admits this command. If it runs, the cluster does not enforce the allow lists."""
 

@@ -57,7 +57,7 @@ def refresh_tokens(config: ContextConfig, is_expired: Callable[[], bool], cancel
     except OSError as error:
         raise _error(
             tr(
-                "The id-token has expired, and kubectl cannot be run to refresh it: {reason}.",
+                "Cannot run kubectl to refresh the id-token: {reason}.",
                 reason=reason_of(error),
             ),
             tr("Install kubectl, or log in again."),
@@ -124,7 +124,7 @@ def _wait_until(condition: Callable[[], bool], cancel: Cancel) -> bool:
 
 def _not_refreshed() -> LoginError:
     return _error(
-        tr("The id-token has expired, and kubectl did not refresh it."),
+        tr("kubectl did not refresh the id-token."),
         tr("Run kubectl get --raw /version with the same kubeconfig to see its error."),
     )
 

@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, tool_container
-from ko_tui.backend.access.guard.tables import POLICY_TEST
+from ko_tui.backend.access.guard.tables import POLICY_REVISION, POLICY_TEST
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, NotInProfileError
 from ko_tui.errors import ClusterError
@@ -34,7 +34,10 @@ def _check(cluster: Cluster, component: str, cancel: Cancel) -> Enforcement:
         if pod is None:
             return Enforcement(component, None, tr("No pod of {component} was found.", component=component))
         cluster.run(tool_container(pod), POLICY_TEST.words, timeout=TEST_SECONDS, cancel=cancel)
-    except NotInProfileError:
+    except NotInProfileError as error:
+        if f"({POLICY_REVISION})" not in error.what:
+            problem = tr("It is from another version of ko-tui, and may admit more. Install it again.")
+            return Enforcement(component, None, problem)
         return Enforcement(component, True)
     except ClusterError as error:  # any other refusal proves nothing about the policy
         return Enforcement(component, None, error.what)

@@ -19,7 +19,11 @@ from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
-from ko_tui.i18n import abbreviate, tr
+from ko_tui.i18n import N_, abbreviate, tr
+
+_INSTALL = N_(
+    "Ask an administrator to add this user to the profile's group, and to complete both steps of: {command}"
+)
 
 
 class PermissionRow(Struct, frozen=True):
@@ -111,7 +115,7 @@ def _policy_findings(is_limited: bool | None, command: str) -> Iterator[Finding]
             Severity.CRITICAL,
             "preflight.no_policy",
             tr("Read-only access is not enforced: this user can run commands as root on the nodes."),
-            next_step=tr("Ask an administrator to apply the output of: {command}", command=command),
+            next_step=tr(_INSTALL, command=command),
         )
 
 
@@ -122,7 +126,7 @@ def _findings(rows: Sequence[PermissionRow], command: str) -> Iterator[Finding]:
             Severity.CRITICAL,
             "preflight.denied",
             tr("Some checks cannot run. Missing permissions: {names}", names=", ".join(denied)),
-            next_step=tr("Ask an administrator to apply the output of: {command}", command=command),
+            next_step=tr(_INSTALL, command=command),
             facts={"permissions": denied},
         )
     if unknown := [row.permission for row in rows if row.needed and row.allowed is None]:

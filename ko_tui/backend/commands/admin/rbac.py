@@ -60,12 +60,9 @@ class Rbac(Query[TextResult], frozen=True):
             self.profile, namespace=namespace, central_namespace=options.central_namespace, group=self.group
         )
         if command := grant_command(objects):
-            frontend.note(
-                tr(
-                    "The group cannot exec yet. After applying this without errors, run: {command}",
-                    command=command.replace("\n", " "),
-                )
-            )
+            frontend.note(tr("Step 1: apply this output. Step 2: if that succeeds, grant exec to the group:"))
+            for line in command.splitlines():
+                frontend.detail(f"  {line}")
         return TextResult(rbac_yaml(objects), ok=True)
 
 
