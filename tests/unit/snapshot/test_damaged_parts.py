@@ -156,6 +156,7 @@ def damaged_demo(folder: Path, word: str) -> Path:
         ("python3", "snapshot show"),
         ("netconf", "snapshot save {folder}/copy.kosnap --redact"),
         ("--format=json", "status --json"),
+        ("ovn-northd", "status --json"),
     ],
 )
 def test_damage_is_not_blamed_on_the_cluster(

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NotInSnapshotError, SnapshotError, advice_for_inconclusive
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.fact import fact
+from ko_tui.backend.model.facts.central import query_daemons
 from ko_tui.backend.model.facts.nodes import NoResponse, bridge, controller_status, flow_count, unready_nodes
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
@@ -72,7 +74,7 @@ def check_reached(model: Model, kubelets: Kubelets) -> Sequence[Problem]:
     if not errors:
         return []
     known = {node for node, error in failed.items() if isinstance(error, (NotInSnapshotError, SnapshotError))}
-    known.update(read_or((), unready_nodes, model))
+    known.update(read_or((), unready_nodes, model), _with_damaged_output(model))
     variant = DatabasesUnreached if are_unknown(known_members(model)) else Unreached
     # Without the pod's name, the same error on many nodes is written once.
     return [
@@ -92,6 +94,13 @@ def _node_errors(model: Model) -> Iterator[tuple[str, KoError]]:
         except UnreadError as error:
             if error.cause is not None:
                 yield node, error.cause
+
+
+def _with_damaged_output(model: Model) -> Iterator[str]:
+    """Yield the nodes for which a snapshot has a damaged output of ovn-central."""
+    for queried in read_or((), query_daemons, model):
+        if any(isinstance(run, SnapshotError) for run in queried.runs.values()):
+            yield Pod(queried.pod).node
 
 
 def _central_errors(model: Model) -> dict[str, tuple[str, str]]:
