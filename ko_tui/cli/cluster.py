@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from functools import cache
+from importlib import import_module
 from typing import Any
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -13,6 +16,7 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.cli.messages import confirm_large_read, lend_terminal
 from ko_tui.cli.signals import cancel_requests_on_signal
+from ko_tui.util.garbage import gc_paused
 from ko_tui.util.login import LoginTerminal, using_terminal
 from ko_tui.util.memory import limit_heap
 
@@ -32,9 +36,12 @@ def noting_gaps(cluster: Cluster, frontend: Frontend) -> Iterator[None]:
 def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
     """Yield the cluster that the parsed options select, at the time of ``--at``. Signals end its requests."""
     limit_heap()
+    options = session_options(args)
+    if not (options.snapshot or options.demo):
+        _import_client()
     with (
         using_terminal(LoginTerminal(lend_terminal)),
-        closing(open_session(session_options(args))) as cluster,
+        closing(open_session(options)) as cluster,
         noting_gaps(cluster, frontend),
         cancel_requests_on_signal(cluster),
     ):
@@ -48,3 +55,11 @@ def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
                 yield past
         else:
             yield cluster
+
+
+@cache
+def _import_client() -> None:
+    """Import the package kubernetes. Its many objects are never garbage, so collections need not visit them."""
+    with gc_paused():
+        import_module("ko_tui.backend.access.kube.client")
+        gc.freeze()

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from urllib.parse import urlencode
+from functools import lru_cache
+from urllib.parse import quote_plus
 
 from ko_tui.backend.access.guard.tables import NETNS_OPTION, SMALL_READS
 
@@ -47,7 +48,12 @@ def batch_argv(commands: Iterable[Sequence[str]]) -> tuple[str, ...]:
 
 def fits_in_url(commands: Iterable[Sequence[str]]) -> bool:
     """Return whether the request for a batch is short enough."""
-    return len(urlencode({"command": batch_argv(commands)}, doseq=True)) <= _MAX_QUERY_BYTES
+    return sum(map(_query_bytes, batch_argv(commands))) <= _MAX_QUERY_BYTES
+
+
+@lru_cache(maxsize=256)  # a batch is measured again for each command that is added, and its scripts are long
+def _query_bytes(word: str) -> int:
+    return len(f"&command={quote_plus(word)}")
 
 
 def split_batch(argv: Sequence[str]) -> list[list[str]]:
