@@ -146,7 +146,6 @@ pictures: $(DOCS)
 packages: | $(DEMO)
 	@./tests/install-packages
 
-# The demo opens no cluster, so it skips the network libraries.
 $(DEMO): pyproject.toml constraints.txt
 	@echo "Installing what ko-tui needs into $(VENV), once."
 	@if [ ! -x $(BIN)/python ]; then \
@@ -155,7 +154,7 @@ $(DEMO): pyproject.toml constraints.txt
 	  || { rm -f $(BIN)/python*; exit 1; }; \
 	fi
 	@$(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"], sep="\n")' \
-	  | grep -Ev '^(kubernetes|urllib3|websocket)' > $(VENV)/demo.txt
+	  > $(VENV)/demo.txt
 	@$(PIP) --no-compile -r $(VENV)/demo.txt babel
 	@touch $(DEMO)
 
