@@ -102,6 +102,7 @@ def test_preflight_on_the_command_line(
     assert main(["--kubeconfig", str(lab.kubeconfig), "--context", "noexec", "preflight"]) == 1
     shown = capsys.readouterr().out
     assert "no   get pods/exec in kube-system" in shown and "yes  list pods" in shown
+    assert "no   actions that write" in shown and "delete pods" not in shown
 
 
 def test_advice_has_the_namespace_of_kube_ovn(

@@ -146,7 +146,8 @@ def test_standard_output(running_lab: RunningLab, tmp_path: Path) -> None:
                 env=running_lab.environment(XDG_STATE_HOME=str(tmp_path), PYTHONPATH=str(ROOT)),
             )
         assert done.returncode == 3 and "Cannot write the output: No space left" in done.stderr, words
-        assert len(done.stderr.splitlines()) == 2, done.stderr
+        error = done.stderr.rpartition("ko-tui:read-only\n")[2]  # rbac first prints its second step
+        assert len(error.splitlines()) == 2, done.stderr
 
 
 @pytest.mark.skipif(bool(why_unavailable()), reason=why_unavailable())

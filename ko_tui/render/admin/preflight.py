@@ -30,7 +30,7 @@ def render_preflight(result: PreflightResult, query: Preflight, page: Page) -> l
         return [*text_lines(*problems)]
     verdict = problems or [tr("All permissions for reading are granted.")]
     reasons = dict.fromkeys(row.problem for row in result.permissions if row.problem)
-    rows = map(_permission_text, result.permissions)
+    rows = _permission_lines(result.permissions)
     policy = [_policy_text(result.admission_policy)]
     if result.ok and any(test.enforced is False for test in result.admission_policy):
         policy.append(
@@ -46,6 +46,15 @@ def _policy_text(tests: Sequence[Enforcement]) -> str:
         return tr("Admission policy: not enforced for this user in {components}.", components=ran_in)
     problem = next(test.problem for test in tests if test.enforced is None)
     return tr("Admission policy: not checked. {problem}", problem=problem)
+
+
+def _permission_lines(rows: Sequence[PermissionRow]) -> list[str]:
+    """Return a line for each permission. Those for writing share one if they agree, so that all fit in 24 rows."""
+    writing = {row.allowed for row in rows if not row.needed}
+    if len(writing) != 1:
+        return list(map(_permission_text, rows))
+    reading = (_permission_text(row) for row in rows if row.needed)
+    return [*reading, f"  {_ALLOWED[writing.pop()]}  {tr('actions that write, such as reload and restore')}"]
 
 
 def _permission_text(row: PermissionRow) -> str:

@@ -89,9 +89,7 @@ class PluginCredentials(Credentials, eq=False):
         user = UserEntry(token=status.token or "", client_certificate_data=certificate, client_key_data=key)
         try:
             identity = load_identity(self.config.cluster, user)
-        except (
-            KubeconfigError
-        ) as error:  # as a failed login, so that the next request does not run the plugin again
+        except KubeconfigError as error:  # a LoginError delays the next run of the plugin
             raise LoginError(error.what, error.next_step) from None
         expiry = status.expiration_timestamp
         if expiry is None or expiry.year == 1:  # Go's zero time
