@@ -24,9 +24,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.replicas.leader import role_command
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from tests.support.lab.cluster import why_unavailable
 from tests.support.lab.running import RunningLab
 

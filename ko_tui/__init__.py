@@ -2,5 +2,5 @@
 
 __version__ = "0.3.0"
 
-JSON_SCHEMA = 5
+JSON_SCHEMA = 6
 """The value of ``schema`` in JSON. It grows when a key is removed or changes its meaning."""

@@ -22,8 +22,8 @@ from ko_tui.widgets.line_view import MOVES, LineView
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
+    from ko_tui.backend.paths.connection.rows import WholePath
     from ko_tui.backend.paths.trace.ofproto_counts import LiveCounts
-    from ko_tui.backend.paths.trace.whole_path import WholePath
     from ko_tui.ovn.explain.model import ExplainedStage, PathStep
     from ko_tui.util.filters import Filter
 

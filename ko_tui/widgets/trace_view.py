@@ -25,7 +25,7 @@ from ko_tui.widgets.rail_view import RailView
 if TYPE_CHECKING:
     from textual.content import Content
 
-    from ko_tui.backend.paths.trace.whole_path import WholePath
+    from ko_tui.backend.paths.connection.rows import WholePath
     from ko_tui.ovn.explain.trace.rail import RailRow
 
 BORDER = 2  # rows or columns around a panel

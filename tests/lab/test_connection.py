@@ -20,6 +20,7 @@ from tests.support.generated_faults.states import run_json
 from tests.support.lab.running import HAS_PODS_OF_1_17, RunningLab
 from tests.support.lab.sockets import ask
 from tests.support.lab_connections import CLIENT, DNS, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
+from tests.support.round_trip import json_hops
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 NODE_PORT, OUTSIDE = "172.18.0.3 tcp 30080", "198.51.100.7 tcp 7070"
@@ -175,7 +176,7 @@ def test_working_connection_is_delivered_within_30_execs(lab: RunningLab, target
     before = len(lab.audit)
     answer = run_json(lab, "trace", CLIENT, *target.split())
     assert (answer.status, answer.document["outcome"]) == (0, "delivered")
-    assert {step["part"] for step in answer.document["steps"]} >= {"route", "socket"}
+    assert {step["part"] for step in json_hops(answer.document)} >= {"route", "socket"}
     assert sum(request.path.endswith("/exec") for request in lab.audit[before:]) <= 30
 
 
@@ -207,8 +208,8 @@ def test_nftables_table_is_not_taken_for_empty(lab: RunningLab) -> None:
     ):
         document = run_json(lab, "trace", CLIENT, *POD.split()).document
     assert document["outcome"] == "not_checked"
-    assert [step["place"] for step in document["steps"] if step["kind"] == "unread"] == [SERVER]
-    assert "has nft" in str(document["steps"])
+    assert [step["place"] for step in json_hops(document) if step["effect"] == "not_read"] == [SERVER]
+    assert "has nft" in str(json_hops(document))
 
 
 @pytest.mark.skipif(not HAS_PODS_OF_1_17, reason="needs LAB_PODS=1.17")
@@ -254,7 +255,7 @@ def test_sidecar_is_known_by_its_user(
 @pytest.mark.parametrize("option", ["--ovn-only", "--read-only-strict"])
 def test_ovn_alone_allows_a_closed_port(lab: RunningLab, option: str) -> None:
     answer = run_json(lab, "trace", CLIENT, SERVER, "tcp", "81", option)
-    assert (answer.status, answer.document["outcome"], answer.document["steps"]) == (0, "allowed", [])
+    assert (answer.status, answer.document["outcome"], json_hops(answer.document)) == (0, "allowed", [])
 
 
 @pytest.mark.parametrize(("change", "target"), [(BLOCK_ARP, POD), (STATELESS, DNS)], ids=["arp", "reply"])

@@ -22,8 +22,8 @@ from ko_tui.backend.commands.follow import capture_round, packets
 from ko_tui.backend.commands.follow.model import ENOUGH, Gap, PathCapture
 from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.follow.probe import first_probe_port
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.integration.screens.conftest import Driven

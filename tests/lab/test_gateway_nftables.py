@@ -78,7 +78,7 @@ def test_the_source_is_that_of_real_packets(network: Network, family: str) -> No
         flow = Flow(host, address[destination], port, "tcp" if port else "icmp", address[source])
         record = network.predict(flow, "")
         assert network.connects(flow), flow
-        translated = [step.text.split()[-1] for step in record.steps if step.text.startswith("SNAT")]
+        translated = [step.text.split()[-1] for step in record.request if step.text.startswith("SNAT")]
         is_same = not port or network.peer == (translated or [flow.source])[0]
         if outcome(record) != "works" or not is_same or record.detour:
             wrong.append((flow, outcome(record), translated, network.peer, bool(record.detour)))

@@ -174,7 +174,7 @@ def test_conditions_count_the_same_packets(iptables: str, monkeypatch: pytest.Mo
             network.change("\n".join((f"{program} <<'END'", *lines, "END")))
         for flow in flows:
             record = network.predict(flow)
-            assert outcome(record) == "works", record.steps
+            assert outcome(record) == "works", record.hops
             assert network.connects(flow)
             real = counters(network, iptables)
             assert real.total() and not unknown

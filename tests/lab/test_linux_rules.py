@@ -13,6 +13,7 @@ from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.kernel import NodeKernel, _nat_problems
+from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.netlink import parse_nft_tables
 from ko_tui.ovn.linux.nft_statements import STATEMENTS
 from ko_tui.ovn.linux.routing import ROUTE_ATTRIBUTES, RULE_ACTIONS, SELECTORS
@@ -178,7 +179,7 @@ def assert_agrees(network: Network, flow: Flow) -> str:
     by_chains = network.predict(flow, netns="")
     assert (outcome(by_chains), by_chains.finding) == (predicted, record.finding)
     connects = network.connects(flow, 5 if predicted == "works" else 0.05)
-    assert predicted == ("works" if connects else "fails"), (flow, record.steps, record.finding)
+    assert predicted == ("works" if connects else "fails"), (flow, record.hops, record.finding)
     return predicted
 
 
@@ -202,7 +203,7 @@ def test_what_is_not_listed_is_unread(flow: Flow, change: str, named: str) -> No
         network.change(FUNCTIONS + change)
         record = network.predict(flow)
     assert outcome(record) == "unread"
-    assert re.search(named, next(step.text for step in record.steps if step.kind == "unread"))
+    assert re.search(named, next(step.text for step in record.hops if step.effect is Effect.NOT_READ))
 
 
 @pytest.mark.parametrize("name", USUAL_NODES)

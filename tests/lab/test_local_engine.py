@@ -11,9 +11,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.simulator import load_simulator
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab

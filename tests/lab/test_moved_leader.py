@@ -19,9 +19,9 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.ko.database.backup import backup
 from ko_tui.backend.commands.ko.tools.run import run_tool
 from ko_tui.backend.model.flows.logical import logical_flows
+from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import opened
 from tests.support.lab.places import until
@@ -155,7 +155,7 @@ def test_a_leader_that_dies_under_a_trace(moving: Moving) -> None:
         result = trace_whole_path(session, plan)
         assert result.explained.verdict is Verdict.DELIVERED
         assert not [note for note in result.explained.notes if "out of date" in note]
-        assert result.commands[-1].pod.name != moving.pod(dead)
+        assert result.leg.commands[-1].pod.name != moving.pod(dead)
     finally:
         cluster.start_raft_member(dead, "sb")
 

@@ -20,11 +20,11 @@ from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.commands.what_if.trial import prepare_change, try_change
 from ko_tui.backend.network.writers.manifests import read_manifests
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.generated_faults.states import run_json
 from tests.support.lab.cluster import Lab
@@ -64,7 +64,7 @@ def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyP
     opened.close()
 
 
-def traced(session: Cluster, packet: str) -> TraceResult:
+def traced(session: Cluster, packet: str) -> Connection:
     return trace_request(session, parse_line(packet))
 
 
@@ -399,9 +399,9 @@ def test_an_eip_from_inside(
     assert connects(own, 8022)
     result = traced(session, f"vpc2/tenant-a {EIP} tcp 8022")
     assert result.explained.headline.endswith("to 10.16.0.11:8080 and sends the packet back into the VPC.")
-    assert result.whole.headline.startswith("OVN forwards it to tenant-b.vpc2")
+    assert result.explained.headline.startswith("OVN forwards it to tenant-b.vpc2")
     ends = [f"{GATEWAY}.kube-system", "vpc2-net", "tenant-b.vpc2"]
-    assert [hop.name for hop in result.whole.hops][-3:] == ends
+    assert [hop.name for hop in result.explained.hops][-3:] == ends
     reached = {
         one.source.key: one.reached for one in reach(session, parse_words(["all", EIP, "tcp", "8022"]))
     }

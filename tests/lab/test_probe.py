@@ -20,6 +20,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.lab.sockets import NETNS, inside
 from tests.support.lab_connections import CLIENT, NODE, POD, SERVER, UNDO_ACLS, WEB, changed, connects
+from tests.support.round_trip import json_hops
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 STATUS = {"delivered": 0, "allowed": 0, "blocked": 1, "fails": 1, "not_checked": 3}
@@ -71,7 +72,7 @@ def test_loss_on_the_wire_is_untested_until_the_probe_locates_it(lab: RunningLab
     rules = "add table bridge t; add chain bridge t c { type filter hook forward priority 0; }"
     change = f"wire: nft '{rules}; add rule bridge t c udp dport 6081 drop'"
     with changed(lab, change, "wire: nft delete table bridge t"):
-        assert ("wire", "untested") in [(step["part"], step["kind"]) for step in trace(lab, POD)["steps"]]
+        assert ("wire", "assumed") in [(step["part"], step["basis"]) for step in json_hops(trace(lab, POD))]
         probed = trace(lab, f"{POD} --probe")
     assert (probed["outcome"], probed["attempt"]["error"]) == ("fails", "ETIMEDOUT")
     assert probed["findings"][0]["facts"]["last_seen"] == {"kind": "tunnel", "node": NODE, "name": "tunnel"}
@@ -253,4 +254,4 @@ def test_packet_from_an_underlay_is_last_seen_on_the_physical_network(lab: Runni
 
 def test_wire_is_untested_although_the_shown_endpoint_is_on_the_same_node(lab: RunningLab) -> None:
     for source in (SERVER, "default/web-0"):  # each has one of the endpoints on its node
-        assert "wire" in [step["part"] for step in trace(lab, "10.96.0.10 udp 53", source)["steps"]]
+        assert "wire" in [step["part"] for step in json_hops(trace(lab, "10.96.0.10 udp 53", source))]

@@ -28,8 +28,8 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.packets.capture import CaptureRequest, capture, script_argv
 from ko_tui.backend.model.packets.errors import CaptureFailed
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import PolicyRefusal
 from tests.support.lab.api.identity import User
 from tests.support.lab.places import until

@@ -18,8 +18,8 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kube.client import open_live
 from ko_tui.backend.access.source import NODES, PODS, Cancel, PodRef, UnauthorizedError, WatchEvent
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.login import retry_login

@@ -17,8 +17,8 @@ from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.facts.daemon_logs import read_daemon_logs
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
 from ko_tui.ovn.verdict import Verdict
 from tests.support.crash_check import recording_crashes

@@ -16,9 +16,9 @@ from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from tests.lab.command_line import CommandLine
 from tests.support.changed_rows import ChangedCluster
 from tests.support.lab.places import run

@@ -17,7 +17,8 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.reports import TraceReport
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.flows.owners import flow_objects
-from ko_tui.backend.paths.trace import engine, ovn_trace, service
+from ko_tui.backend.paths.connection import service
+from ko_tui.backend.paths.trace import engine, ovn_trace
 from ko_tui.ovn.verdict import Verdict
 from tests.support.folders import FIXTURES
 from tests.support.lab.pingers import UNKNOWN_WITHOUT_PINGERS
@@ -67,7 +68,7 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
         with command(running_lab) as session:
             report = session.report(DROPPED)
             assert report.ok is False and "network_policy" in keys(report)
-            assert report.trace.flows.decided_since
+            assert report.trace.leg.flows.decided_since
             # The last six confirm the drop in the OpenFlow of both nodes.
             assert session.delayed.round_trips <= 21, session.delayed.timeline()
             (witness,) = session.pods_that_ran("ovn-trace")
@@ -129,11 +130,11 @@ def test_a_large_cluster_gets_the_whole_answer_from_the_copy(running_lab: Runnin
     with command(running_lab) as session:
         to_service = session.report(TO_SERVICE)
         assert to_service.ok and "southbound_copy" in keys(to_service)
-        assert [choice.responds for choice in to_service.trace.choices] == [True] * 3
+        assert [path.responds for path in to_service.trace.paths] == [True] * 3
         assert not session.pods_that_ran("ovn-trace")
     with command(running_lab) as session:
         by_name = session.report("default/client default/server engine=ovn-trace")
-        assert by_name.trace.engine == "ovn-trace" and by_name.trace.return_path is not None
+        assert by_name.trace.leg.engine == "ovn-trace" and by_name.trace.path.reply_leg is not None
         assert session.leader("sb").pod not in session.pods_that_ran("ovn-trace")
 
 

@@ -10,11 +10,11 @@ from ko_tui.backend.access import source as interface
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace import ovn_trace
 from ko_tui.backend.paths.trace.model import TraceFailedError
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.single_packet import NO_QUORUM
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
@@ -107,7 +107,7 @@ def test_ovn_trace_spares_the_leader_whatever_the_labels(
     getattr(running_lab.labels, fault)("sb")
     session.cache.forget()
     result = trace_request(session, parse_line("default/client svc/default/web tcp 80"))
-    assert result.explained.arrives and result.commands[-1].pod != real
+    assert result.explained.arrives and result.leg.commands[-1].pod != real
 
 
 def test_the_label_may_be_left_on_a_dead_pod(running_lab: RunningLab, session: Cluster) -> None:
@@ -154,9 +154,9 @@ def test_a_dead_leader_and_then_no_quorum() -> None:
             session.cache.forget()
             result = trace_request(session, parse_line(LINE))
             assert result.explained.verdict is Verdict.UNKNOWN
-            assert result.flows.verdict is Verdict.DELIVERED
+            assert result.leg.flows.verdict is Verdict.DELIVERED
             assert "may be stale" in " ".join((result.explained.headline, *result.explained.notes))
             # The last member serves ovn-trace only until it detects that it is cut off.
-            assert result.diagnosis.find({NO_QUORUM}) or "--no-leader-only" in result.commands[-1].argv
+            assert result.diagnosis.find({NO_QUORUM}) or "--no-leader-only" in result.leg.commands[-1].argv
         finally:
             session.close()

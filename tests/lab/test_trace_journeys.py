@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.paths.connection.reply import reply_request
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request, trace_whole_path
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.return_path import reply_request, trace_return_path
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
 from tests.support.lab.places import until
@@ -82,7 +82,7 @@ def test_journeys(
     plan = prepare_trace(session, replace(parse_line(line), **changes))  # type: ignore[arg-type]
     result = trace_whole_path(session, plan)
     explained = result.explained
-    printed = result.commands[-1].stdout
+    printed = result.leg.commands[-1].stdout
     assert holds_lines(parse(printed), printed) and explained.trace.text == printed
     if verdict is not None:
         assert explained.verdict is verdict, explained.trace.text
@@ -142,7 +142,7 @@ def test_the_underlay_gateway_is_asked_on_the_wire(session: Cluster) -> None:
 
 def test_the_reply_of_a_service_connection(session: Cluster) -> None:
     forward = trace_request(session, parse_line("default/server svc/default/web tcp 80"))
-    reply = reply_request(session, forward)
+    reply = reply_request(session, forward.leg)
     assert reply.ct and reply.ct[0] == "est,rpl"
     assert reply.src_port == 8080
     back = trace_request(session, reply)
@@ -162,16 +162,16 @@ def test_the_reply_of_a_service_connection(session: Cluster) -> None:
     ],
 )
 def test_whether_the_answer_comes_back(session: Cluster, line: str, why: str | None) -> None:
-    found = trace_return_path(session, trace_request(session, parse_line(line)))
+    found = trace_reply(session, trace_request(session, parse_line(line)))
     if why is None:
-        assert found is None
+        assert found.path.reply_leg is None
     else:
-        assert found is not None and bool(found.why) is bool(why) and why in found.why
+        assert found.path.reply_leg and bool(found.failed_reply) is bool(why) and why in found.headline
 
 
 def test_what_answers_from_outside_comes_in_by_the_node(session: Cluster) -> None:
     there = trace_request(session, parse_line("default/client 203.0.113.1 icmp"))
-    back = trace_request(session, reply_request(session, there))
+    back = trace_request(session, reply_request(session, there.leg))
     assert back.plan.packet.ip_src == "203.0.113.1"
     assert back.explained.trace.outputs == ["client.default"]
     assert back.explained.notes[0].startswith("This is the reply of 203.0.113.1")

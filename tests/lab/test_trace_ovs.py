@@ -15,13 +15,13 @@ from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_pattern
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.switch_ports import switch_ports
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_counts import live_counts
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse
@@ -45,10 +45,10 @@ def session(running_lab: RunningLab) -> Iterator[Cluster]:
     found.close()
 
 
-def traced(session: Cluster, line: str, **changes: object) -> TraceResult:
+def traced(session: Cluster, line: str, **changes: object) -> Connection:
     request = replace(parse_line(line), **changes)  # type: ignore[arg-type]
     result = trace_request(session, request)
-    return replace(result, datapath=trace_datapath(session, result))
+    return replace(result, datapath=trace_datapath(session, result.leg))
 
 
 WAYS = [

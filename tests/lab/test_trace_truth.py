@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_path, trace_whole_reply
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path, trace_whole_reply
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
 from tests.support.lab.places import send_signal, until

@@ -12,10 +12,9 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.follow.packets import follow
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
@@ -174,7 +173,7 @@ def test_the_same_is_told(running_lab: RunningLab, name: str) -> None:
         session = open_session(options)
         try:
             result = trace_request(session, parse_line(state.packet))
-            back = trace_return_path(session, result)
+            back = trace_reply(session, result)
             (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
             followed = "\n".join(map(plain, follow_lines(follow(session, result, probe=True))))
         finally:
@@ -186,8 +185,8 @@ def test_the_same_is_told(running_lab: RunningLab, name: str) -> None:
                 assert (cluster.ping if state.arrives else cluster.unanswered)(source, address)
             else:
                 assert cluster.confirms(source, address, port, works=state.arrives)
-    verdict, key = result.whole.verdict, result.diagnosis.reason_key
-    traced = verdict in (Verdict.DELIVERED, Verdict.REPLIED) and not (back and back.why)
+    verdict, key = result.explained.verdict, result.diagnosis.reason_key
+    traced = verdict in (Verdict.DELIVERED, Verdict.REPLIED) and not back.failed_reply
     told = None if verdict is Verdict.LEFT or key == "nic_answers" else traced
     assert (told, one.reached) == (state.arrives, state.arrives)
     assert key == state.reason and state.followed in followed

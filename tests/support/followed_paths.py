@@ -18,8 +18,8 @@ from ko_tui.backend.commands.follow.loss import find_loss
 from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packets.decode import IcmpHeader
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import ClusterError
 
 ECHO_REQUEST = IcmpHeader(4, 8)

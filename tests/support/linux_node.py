@@ -31,6 +31,7 @@ from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathRecord, reading
 from ko_tui.backend.paths.connection.sockets import accept
+from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.packet import KernelPacket, OwnerId, SocketOwner
 from ko_tui.ovn.verdict import Verdict
 from tests.support.lab.sockets import CLONE_NEWNET
@@ -203,7 +204,7 @@ def outcome(record: PathRecord) -> str:
     """Return works, fails, partly or unread."""
     if record.finding and record.finding.verdict is not Verdict.UNKNOWN:
         return "partly" if record.finding.verdict is Verdict.PARTLY else "fails"
-    if any(step.kind == "unread" for step in record.steps):
+    if any(step.effect is Effect.NOT_READ for step in record.hops):
         return "unread"
     assert record.is_whole
     return "works"

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
 
@@ -18,7 +20,11 @@ def traced(session: Cluster, line: str) -> str:
         return error.what
     if there.explained.verdict is not Verdict.DELIVERED:
         return there.explained.headline
-    back = trace_return_path(
-        session, there
-    )  # None for a hairpin: its reply is told by learned flows, which ovn-trace lacks
-    return back.why if back is not None else ""
+    back = trace_reply(session, there)
+    return back.diagnosis.headline if back.works is False else ""
+
+
+def json_hops(document: Mapping[str, Any]) -> list[Mapping[str, str]]:
+    """Return the hops in the JSON of a trace, apart from the logical tables."""
+    hops = (hop for path in document.get("paths", ()) for hop in (*path["request"], *path["reply"]))
+    return [hop for hop in (*hops, *document.get("shared", ())) if hop["part"] != "table"]

@@ -17,7 +17,8 @@ from ko_tui.backend.commands.status import rules as status_rules
 from ko_tui.backend.commands.status.overview import read_overview
 from ko_tui.backend.model.crashes import CRASHED, Crash, run_check
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.paths.diagnosis import rules as trace_rules
+from ko_tui.backend.paths.diagnosis import places
+from ko_tui.backend.paths.diagnosis.places import Place
 from ko_tui.errors import ClusterError
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problems import assess
@@ -69,8 +70,8 @@ def keys(findings: list[Finding]) -> set[str]:
         ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "paths.reach.tracer.plan_between"),
         (PING, "paths.diagnosis.details.policy_difference"),
-        (PING, "paths.trace.whole.trace_return_path"),
-        (TO_SERVICE, "paths.trace.service._check_endpoints"),
+        (PING, "paths.connection.tracing.walk_reply"),
+        (TO_SERVICE, "paths.connection.service._walk_all"),
         ("reach default/server icmp", "paths.reach.tracer.plan_between"),
     ],
 )
@@ -104,7 +105,7 @@ def test_other_checks_still_answer(
 def test_a_trace_keeps_only_a_loss(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, command: str, verdict: str
 ) -> None:
-    monkeypatch.setattr(trace_rules, "RULES", (fail, *trace_rules.RULES))
+    monkeypatch.setattr(places, "BEFORE_TABLES", (Place("port", [fail]), *places.BEFORE_TABLES))
     result = run(demo.open(), command)
     assert_one_crash(result)
     assert to_json(result)["verdict"] == verdict
@@ -113,7 +114,7 @@ def test_a_trace_keeps_only_a_loss(
 def test_no_source_reaches_a_service_by_a_crashed_trace(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(trace_rules, "RULES", (fail, *trace_rules.RULES))
+    monkeypatch.setattr(places, "BEFORE_TABLES", (Place("port", [fail]), *places.BEFORE_TABLES))
     result = run(demo.open(), "reach svc/default/web tcp 80")
     assert_one_crash(result)
     assert isinstance(result, ReachResult)

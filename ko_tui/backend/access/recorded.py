@@ -103,12 +103,16 @@ class ConnectionKey(Struct, frozen=True):
 
 
 class RecordedConnection(Struct, frozen=True):
-    """A connection whose whole path was read. ``works`` is the result of that, which a replay must reproduce."""
+    """A connection whose whole path was read. ``works`` is the result of that, which a replay must reproduce.
+
+    Version 0.3.0 wrote no ``has_gap``, and gave no result for some paths that it had read in full.
+    """
 
     key: ConnectionKey
     at: _Time
     works: bool | None
     packets: RecordedPackets = RecordedPackets()
+    has_gap: bool = False  # a hop was in doubt, or was not read
 
     @property
     def has_failed(self) -> bool:

@@ -5,8 +5,8 @@ Every text is plain, without markup, and may contain names from the cluster.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from enum import IntEnum
+from collections.abc import Iterable, Sequence
+from enum import IntEnum, StrEnum
 from typing import ClassVar, Literal
 
 from msgspec import Struct, field
@@ -108,7 +108,7 @@ class ExplainedStage(Struct):
         self.assumption_keys = list(dict.fromkeys([*self.assumption_keys, *keys]))
 
 
-class Hop(Struct):
+class Waypoint(Struct):
     """A port, switch or router on the path of a packet, or the end of that path."""
 
     kind: str  # port, switch, router, drop, reply, controller
@@ -118,43 +118,65 @@ class Hop(Struct):
     translates: bool = False  # it rewrote an address
 
 
-PathPart = Literal[
-    "dns",
-    "route",
-    "device",
-    "neighbour",
-    "firewall",
-    "nat",
-    "proxy",
-    "openflow",
-    "wire",
-    "socket",
-    "hosts",
-    "probe",
-]
-StepKind = Literal["plain", "rewrite", "drop", "doubt", "unread", "untested"]
-"""An "unread" part is inside the cluster. An "untested" one cannot be read: a guest, or a physical network."""
+class Effect(StrEnum):
+    """What a part of the path does with a packet. The values appear in JSON."""
+
+    PASSES = "passes"
+    REWRITES = "rewrites"
+    COPIES = "copies"  # the packet itself passes
+    LEAVES = "leaves"  # OVN hands it to a node or a physical network
+    NOT_READ = "not_read"  # a read has failed, or its result was not understood
+    MAY_STOP = "may_stop"
+    STOPS_SOME = "stops_some"
+    STOPS = "stops"
+    BLOCKS = "blocks"  # a policy stops it, on purpose
+
+
+class Basis(StrEnum):
+    """How an effect is known. The values appear in JSON."""
+
+    READ = "read"
+    ASSUMED = "assumed"
+    OBSERVED = "observed"  # with real packets
 
 
 class PathStep(Struct, frozen=True):
-    """What a part of the path outside of the logical flows does, in a few words. ``place`` is a pod or node, or ""."""
+    """What a ``part`` of the path, such as ``firewall``, does at a ``place``: a pod, node, switch or router.
 
-    part: PathPart
+    ``text`` has a few words for its row. A step that a stage or the headline describes needs none.
+    """
+
+    part: str
     place: str
-    text: str
-    kind: StepKind = "plain"
+    text: str = ""
+    effect: Effect = Effect.PASSES
+    basis: Basis = Basis.READ
+
+    @property
+    def passes(self) -> bool:
+        """Whether every packet continues."""
+        return self.effect in _PASSING
+
+    @property
+    def stops(self) -> bool:
+        """Whether no packet continues."""
+        return self.effect in (Effect.STOPS, Effect.BLOCKS)
 
     @property
     def is_routine(self) -> bool:
-        """Whether it is a check that passes."""
-        return self.kind == "plain" and self.part != "probe"
+        """Whether it is a check of a host that passes."""
+        is_plain = (self.effect, self.basis) == (Effect.PASSES, Basis.READ)
+        return is_plain and self.part != "meter"
+
+
+_PASSING = frozenset({Effect.PASSES, Effect.REWRITES, Effect.COPIES, Effect.LEAVES})
 
 
 class ExplainedTrace(Struct, frozen=True):
     """A trace as it is shown.
 
     ``explain_trace`` gives the verdict and the texts of the flows alone, and no cause or next steps. For a trace in a
-    cluster, ``TraceResult.explained`` has those of its diagnosis instead.
+    cluster, ``Connection.explained`` has those of its diagnosis instead.
     """
 
     trace: Trace
@@ -170,9 +192,8 @@ class ExplainedTrace(Struct, frozen=True):
     decided_since: float = 0.0  # when that flow was created, in time.time() seconds; 0 if unknown
     decided_earlier: bool = False  # the flow is older: that time is the start of the database's log
     stages: list[ExplainedStage] = field(default_factory=list)
-    hops: list[Hop] = field(default_factory=list)
+    hops: list[Waypoint] = field(default_factory=list)
     outcomes: list[Outcome] = field(default_factory=list)
-    endpoints: dict[str, str] = field(default_factory=dict)  # of a Service -> why it does not respond, or ""
     notes: list[str] = field(default_factory=list)  # warnings: random choice, other backend, partial, ...
     nodes: tuple[str, ...] = ()  # that the packet passes
     is_underlay: bool = False  # a physical network connects these nodes, and not a tunnel
@@ -180,8 +201,8 @@ class ExplainedTrace(Struct, frozen=True):
     version: str = ""  # the OVN release whose meanings were used
     target: str = ""  # the Kubernetes name or the address that the packet was bound for where it ended
     resumed: ExplainedTrace | None = None  # the same packet once its next hop has replied to ARP or ND
-    steps_before: list[PathStep] = field(default_factory=list)  # the stages
-    steps_after: list[PathStep] = field(default_factory=list)
+    steps_before: Sequence[PathStep] = ()  # the stages
+    steps_after: Sequence[PathStep] = ()
     client: str = ""  # where the steps begin, if the stages begin elsewhere
 
     @property

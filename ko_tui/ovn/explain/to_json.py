@@ -10,7 +10,7 @@ from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, ExplainedTra
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
 
-SCHEMA = 3
+SCHEMA = 4
 """It grows when a key is removed or changes its meaning, but not when one is added."""
 
 
@@ -29,7 +29,6 @@ def to_json(explained: ExplainedTrace, commands: Sequence[Mapping[str, Any]] = (
         **fields_of(explained, "headline cause decided"),
         "outputs": explained.trace.outputs,
         "outcomes": [_outcome(outcome) for outcome in explained.outcomes],
-        "endpoints": dict(explained.endpoints),
         "hops": [fields_of(hop, "kind name note") for hop in explained.hops],
         "nodes": list(explained.nodes),
         "notes": list(explained.notes),

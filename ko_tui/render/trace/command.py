@@ -16,7 +16,7 @@ from ko_tui.backend.commands.trace.reports import (
     TraceReport,
     UnsentReport,
 )
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK
 from ko_tui.render.outcome import outcome_piece
@@ -65,19 +65,19 @@ def _unsent_output(report: UnsentReport) -> Iterator[Block]:
     yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
 
 
-def _raw_output(result: TraceResult) -> Iterator[Block]:
+def _raw_output(result: Connection) -> Iterator[Block]:
     """Yield the output of ovn-trace, and that of ofproto/trace."""
-    for part in result.parts:
+    for part in result.path.legs:
         yield Verbatim(part.flows.trace.text)
     if result.datapath is not None:
         yield Verbatim(f"\n{result.datapath.text}")
 
 
-def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> Iterator[Block]:
-    explained = result.whole
+def _explained_output(result: Connection, query: TraceOptions, page: Page) -> Iterator[Block]:
+    explained = result.explained
     yield outcome_line(result)
     yield from entry_point_lines(result)
-    yield from note_lines(explained)
+    yield from note_lines(explained, has_all_endpoints=bool(result.endpoints))
     if query.verbose:
         from ko_tui.render.trace.stages import trace_lines  # a plain trace lists no stages
 

@@ -11,18 +11,17 @@ from ko_tui.render.lines import Line, section
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
+    from ko_tui.backend.paths.trace.model import TracePlan
 
 
-def command_lines(result: TraceResult, *, next_steps: bool = True, commands: bool = True) -> list[Line]:
+def command_lines(result: Connection, *, next_steps: bool = True, commands: bool = True) -> list[Line]:
     """Return the ``commands`` that ran, and the next steps. They are meant to be copied, so never fold them.
 
     If ``next_steps`` is False, the advice to use ``--why-not`` is left out. If only the reply is lost, the steps are
     those of the reply.
     """
-    steps = [
-        step.text for step in result.parts[-1].diagnosis.next_steps if next_steps or step.key != "why_not"
-    ]
+    steps = [step.text for step in result.diagnosis.next_steps if next_steps or step.key != "why_not"]
     lines = _command_section(text_for("ui.commands"), shell_commands(result)) if commands else []
     return lines + next_step_lines(steps)
 
@@ -36,13 +35,14 @@ def _command_section(title: str, commands: Iterable[str]) -> list[Line]:
     return section(title, ([(f"  {visible(command)}", "")] for command in commands))
 
 
-def shell_commands(result: TraceResult) -> list[str]:
+def shell_commands(result: Connection) -> list[str]:
     """Return a command that traces the same packet, then every command that ran, or that the simulator replaced."""
-    reply_parts = result.return_path.result.parts if result.return_path is not None else ()
-    runs = [run for part in (*result.parts, *reply_parts) for run in part.commands]
+    runs = [run for part in (*result.path.legs, result.path.reply_leg) if part for run in part.commands]
     if result.datapath is not None:
         runs += result.datapath.commands
-    commands = [run.kubectl() for run in runs] or [shlex.join(part.plan.ovn_trace) for part in result.parts]
+    commands = [run.kubectl() for run in runs] or [
+        shlex.join(part.plan.ovn_trace) for part in result.path.legs
+    ]
     return [trace_command(result.plan), *commands]
 
 

@@ -11,7 +11,7 @@ from ko_tui.render.trace.verdict import verdict_line
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
 
 BEFORE = "before"
 """The argument of ``:compare`` that stands for the previous trace of the same packet."""
@@ -33,16 +33,16 @@ def comparison_lines(comparison: TraceComparison, packets: tuple[str, str]) -> l
     return lines
 
 
-def two_traces_lines(a: TraceResult, b: TraceResult, names: tuple[str, str] | None = None) -> list[Line]:
+def two_traces_lines(a: Connection, b: Connection, names: tuple[str, str] | None = None) -> list[Line]:
     """Return the comparison of two traces, which are called by their ``names`` or else by their packets."""
     return comparison_lines(
-        compare(a.whole, b.whole), names or (a.plan.request.line(), b.plan.request.line())
+        compare(a.explained, b.explained), names or (a.plan.request.line(), b.plan.request.line())
     )
 
 
-def describe_retrace(before: TraceResult, after: TraceResult) -> tuple[str, Tone]:
+def describe_retrace(before: Connection, after: Connection) -> tuple[str, Tone]:
     """Return a message, with its tone, on whether a packet that was traced again takes the same path."""
-    divergence = compare(before.whole, after.whole).divergence
+    divergence = compare(before.explained, after.explained).divergence
     if divergence is None:
         return tr("Traced again: same path."), "good"
     stage = one_line(divergence.stage.stage.name)

@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.i18n import for_shell, join, tr
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
@@ -17,13 +18,13 @@ from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.source import SourceInfo
-    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
 
 
 FORMATS = {".txt": "text", ".md": "markdown", ".json": "json"}
 
 
-def export(result: TraceResult, file_format: str, info: SourceInfo | None, taken_at: float) -> str:
+def export(result: Connection, file_format: str, info: SourceInfo | None, taken_at: float) -> str:
     """Return the content of a file. ``file_format`` is a value of ``FORMATS``.
 
     It includes the cluster and the time ``taken_at``, in seconds since the epoch.
@@ -38,22 +39,22 @@ def export(result: TraceResult, file_format: str, info: SourceInfo | None, taken
     return as_markdown(result, origin) if file_format == "markdown" else as_text(result, origin)
 
 
-def describe_origin(result: TraceResult, cluster: str, taken_at: float) -> str:
+def describe_origin(result: Connection, cluster: str, taken_at: float) -> str:
     """Return when, where and how a trace ran; ``taken_at`` is in seconds since the epoch."""
     when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(taken_at))
     release = result.explained.version
     parts = (
         tr("Traced {when}", when=when),
         tr("cluster {cluster}", cluster=cluster),
-        tr("by {engine}", engine=result.engine),
+        tr("by {engine}", engine=result.leg.engine),
         f"OVN {release}" if release else "",
     )
     return visible(tr(join(", ", filter(None, parts))))
 
 
-def summary_lines(result: TraceResult) -> list[str]:
+def summary_lines(result: Connection) -> list[str]:
     """Return the packet, the verdict, the notes and the next steps as plain lines."""
-    explained = result.whole
+    explained = result.explained
     verdict = result.headline
     causes = filter(None, (explained.cause or explained.why, explained.decided))
     notes = (f"! {note}" for note in explained.notes)
@@ -63,9 +64,9 @@ def summary_lines(result: TraceResult) -> list[str]:
     return [visible(line) for line in (result.plan.request.line(), verdict, *causes, *notes, *steps)]
 
 
-def as_text(result: TraceResult, origin: str = "") -> str:
+def as_text(result: Connection, origin: str = "") -> str:
     """Return the summary, all stages and the commands as plain text. ``origin`` is from :func:`describe_origin`."""
-    lines = trace_lines(result.whole, 120, everything=True)
+    lines = trace_lines(result.explained, 120, everything=True)
     lines += _reply_and_counts(result)
     if result.datapath is not None:
         lines += [BLANK, [("=== OpenFlow", "")], BLANK, *datapath_lines(result.datapath)]
@@ -73,9 +74,9 @@ def as_text(result: TraceResult, origin: str = "") -> str:
     return "\n".join(text) + "\n"
 
 
-def as_markdown(result: TraceResult, origin: str = "") -> str:
+def as_markdown(result: Connection, origin: str = "") -> str:
     """Return a Markdown document with a heading for each stage."""
-    trace = result.whole
+    trace = result.explained
     packet, verdict, *notes = summary_lines(result)
     lines = [
         f"# {_escape_markdown(packet)}",
@@ -98,11 +99,15 @@ def as_markdown(result: TraceResult, origin: str = "") -> str:
     return "\n".join([*lines, "", f"## {tr('Commands')}", *_fenced(_commands(result))]) + "\n"
 
 
-def _reply_and_counts(result: TraceResult) -> list[Line]:
+def _reply_and_counts(result: Connection) -> list[Line]:
     """Return the stages of a reply that OVN loses, and the real packets at each point, each after an empty line."""
     lines: list[Line] = []
     if reply := result.failed_reply:
-        lines += [BLANK, [(f"=== {tr('reply')}", "")], *trace_lines(reply.whole, 120, everything=True)]
+        lines += [
+            BLANK,
+            [(f"=== {tr('reply')}", "")],
+            *trace_lines(worded(reply.flows, reply.diagnosis, reply.end), 120, everything=True),
+        ]
     if result.counts:
         lines += [BLANK, *point_lines(result.counts)]
     return lines
@@ -112,7 +117,7 @@ def _plain(lines: Sequence[Line]) -> list[str]:
     return [plain(line).rstrip() for line in lines]
 
 
-def _commands(result: TraceResult) -> list[str]:
+def _commands(result: Connection) -> list[str]:
     return [visible(run) for run in shell_commands(result)]
 
 

@@ -9,7 +9,7 @@ from rich.cells import cell_len
 
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.ovn.explain.model import EndpointRemark, Remark
+from ko_tui.ovn.explain.model import Basis, EndpointRemark, Remark
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.folding import fold
@@ -25,7 +25,7 @@ from ko_tui.render.trace.verdict import (
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.model import ServiceEndpoint, TraceResult
+    from ko_tui.backend.paths.connection.model import Connection, Path, ServiceEndpoint
 
 MAX_WARNINGS = 3
 INDENT = 3  # cells before the text, after the sign of a line
@@ -33,7 +33,7 @@ _ROW_NAMES = {"Logical_Router_Static_Route": N_("the route"), "Logical_Router_Po
 
 
 def head_lines(
-    result: TraceResult, width: int, rows: int, keys: Mapping[str, str], *, is_provisional: bool = False
+    result: Connection, width: int, rows: int, keys: Mapping[str, str], *, is_provisional: bool = False
 ) -> list[Line]:
     """Return the verdict, its cause and all doubts; advice and remarks follow as far as they fit in ``rows``.
 
@@ -55,15 +55,15 @@ def head_lines(
     return shown
 
 
-def _verdict_lines(result: TraceResult) -> list[Line]:
-    explained = result.whole
+def _verdict_lines(result: Connection) -> list[Line]:
+    explained = result.explained
     lines: list[Line] = [[(" ", ""), *outcome_line(result)]]
     lines += [[("   ", ""), *line] for line in entry_point_lines(result)]
     return lines + text_lines(*explained.cause.splitlines(), indent="   ")
 
 
-def _doubt_lines(result: TraceResult, keys: Mapping[str, str]) -> list[Line]:
-    doubts = [note for note in result.whole.notes if not isinstance(note, Remark)]
+def _doubt_lines(result: Connection, keys: Mapping[str, str]) -> list[Line]:
+    doubts = [note for note in result.explained.notes if not isinstance(note, Remark)]
     lines = warnings(replace_options_with_keys(note, keys) for note in doubts[:MAX_WARNINGS])
     if (count := len(doubts) - MAX_WARNINGS) > 0:
         more = plural(count, "{count} more note: type :shell", "{count} more notes: type :shell")
@@ -71,22 +71,22 @@ def _doubt_lines(result: TraceResult, keys: Mapping[str, str]) -> list[Line]:
     return lines
 
 
-def _optional_lines(result: TraceResult, keys: Mapping[str, str]) -> Iterator[Line]:
-    explained = result.whole
+def _optional_lines(result: Connection, keys: Mapping[str, str]) -> Iterator[Line]:
+    explained = result.explained
     if advice := _advice(result, keys):
         yield [(f" {glyphs().arrow} ", "dim"), (visible(advice), "dim")]
     if not explained.decided_earlier:
         yield from text_lines(flow_age(explained), tone="dim", indent="   ")
-    hidden = EndpointRemark if result.choices else ()
+    hidden = EndpointRemark if result.endpoints else ()
     remarks = [note for note in explained.notes if isinstance(note, Remark) and not isinstance(note, hidden)]
     yield from text_lines(
         *(replace_options_with_keys(remark, keys) for remark in remarks), tone="dim", indent="   "
     )
 
 
-def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
+def _advice(result: Connection, keys: Mapping[str, str]) -> str:
     """Return what to do next; "" where a named pod or Service gets the packet, since OVN has done its part."""
-    explained = result.whole
+    explained = result.explained
     if result.works is False and explained.cause_object is not None and "object" in keys:
         return _advice_to_open(explained.cause_object, keys)
     is_named = result.plan.destination.kind not in ("address", "node")
@@ -114,36 +114,31 @@ def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
     return tr("Press {press} to open {name}.", press=key, name=name)
 
 
-def _endpoint_lines(result: TraceResult, width: int) -> list[Line]:
+def _endpoint_lines(result: Connection, width: int) -> list[Line]:
     """Return the endpoints of a Service in one line, the shown one in brackets and always visible."""
-    choices = result.choices
-    if not choices:
+    if not result.endpoints:
         return []
-    shown = result.shown_endpoint(choices)
-    position = choices.index(shown) if shown is not None else 0
-    place = f"{position + 1}/{len(choices)} " if shown is not None else ""
+    place = f"{result.shown + 1}/{len(result.paths)} "
     hint = f"  {place}{glyphs().left}/{glyphs().arrow} {tr('endpoint')}"
     room = width - cell_len(hint) - 3
-    items = [
-        _endpoint_pieces(choice, is_shown=choice is shown, is_end_to_end=result.is_end_to_end)
-        for choice in choices
-    ]
-    pieces = _window(items, position, room)
+    items = [_endpoint_pieces(result, path, path.endpoint) for path in result.paths if path.endpoint]
+    pieces = _window(items, result.shown, room)
     return [[("  ", ""), *pieces, (" " * (room - cell_len(plain(pieces))), ""), (hint, "dim")]]
 
 
-def _endpoint_pieces(choice: ServiceEndpoint, *, is_shown: bool, is_end_to_end: bool) -> Line:
+def _endpoint_pieces(result: Connection, path: Path, choice: ServiceEndpoint) -> Line:
     signs = glyphs()
     by_state: dict[bool | None, Piece] = {
-        True: outcome_sign(Outcome.of(True, is_end_to_end=is_end_to_end)),
+        True: outcome_sign(Outcome.of(True, is_end_to_end=result.outcome is Outcome.DELIVERED)),
         False: (signs.bad, "bad"),
         None: (signs.unknown, "warn"),
     }
+    is_refuted = result.diagnosis.hop.basis is Basis.OBSERVED and not (result.works and path.responds)
     name = one_line(choice.pod.rpartition("/")[2] or choice.address)
     return [
         (" ", ""),
-        by_state[choice.responds],
-        (f" [{name}] ", "strong") if is_shown else (f" {name} ", "dim"),
+        by_state[None if is_refuted else path.responds],
+        (f" [{name}] ", "strong") if path is result.path else (f" {name} ", "dim"),
     ]
 
 

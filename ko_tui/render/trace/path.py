@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from rich.cells import cell_len, set_cell_size
 
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import ExplainedTrace, Hop
+from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut
 from ko_tui.render.trace.steps import step_lines
@@ -30,7 +30,7 @@ _BRACKETS = {"switch": ("[", "]"), "router": ("(", ")")}
 
 
 def picture(
-    hops: Sequence[Hop],
+    hops: Sequence[Waypoint],
     width: int,
     *,
     boxes: bool = True,
@@ -57,15 +57,13 @@ def path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
 def whole_path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
     """Return the picture of a path, and its steps outside of OVN. A last hop whose kernel drops it is marked."""
     hops = without_repeated_notes(trace.hops, trace.headline)
-    places = {
-        step.place for step in trace.steps if step.kind == "drop" and step.place and step.part != "socket"
-    }
+    places = {step.place for step in trace.steps if step.stops and step.place and step.part != "socket"}
     if hops and hops[-1].label in places:
         hops[-1] = replace(hops[-1], kind="drop", note="")
     return [*picture(hops, width, nodes=trace.nodes, is_underlay=trace.is_underlay), *step_lines(trace.steps)]
 
 
-def without_repeated_notes(hops: Sequence[Hop], headline: str) -> list[Hop]:
+def without_repeated_notes(hops: Sequence[Waypoint], headline: str) -> list[Waypoint]:
     """Return the hops without the notes that are already on the screen, in the headline or in their own names."""
     return [
         replace(hop, note="") if hop.kind == "drop" or hop.note in f"{headline} {hop.name}" else hop
@@ -73,7 +71,7 @@ def without_repeated_notes(hops: Sequence[Hop], headline: str) -> list[Hop]:
     ]
 
 
-def _box_lines(hops: Sequence[Hop], width: int) -> list[Line]:
+def _box_lines(hops: Sequence[Waypoint], width: int) -> list[Line]:
     """Return the three rows of the boxes; none if they do not fit."""
     room = width - 2 - _BOX_GAP * (len(hops) - 1) - _BOX_FRAME * len(hops)
     sizes = _shrink([max(cell_len(_label(hop)), cell_len(_kind(hop))) for hop in hops], room, MIN_BOX_NAME)
@@ -103,7 +101,7 @@ def _box_lines(hops: Sequence[Hop], width: int) -> list[Line]:
     return [top, middle, bottom]
 
 
-def _chain_lines(hops: Sequence[Hop], width: int) -> list[Line]:
+def _chain_lines(hops: Sequence[Waypoint], width: int) -> list[Line]:
     """Return the names with arrows between them, cut to fit one row, or in several rows if that is not enough."""
     arrow = f" {glyphs().line}{glyphs().head} "
     room = width - 2 - len(arrow) * (len(hops) - 1) - 2 * sum(hop.kind in _BRACKETS for hop in hops)
@@ -121,7 +119,7 @@ def _chain_lines(hops: Sequence[Hop], width: int) -> list[Line]:
     return list(rows)
 
 
-def _chain_link(hop: Hop, size: int) -> Piece:
+def _chain_link(hop: Waypoint, size: int) -> Piece:
     opening, closing = _BRACKETS.get(hop.kind, ("", ""))
     return f"{opening}{cut(_label(hop), size, middle=True)}{closing}", _tone(hop)
 
@@ -142,7 +140,7 @@ def _node_lines(nodes: Sequence[str], is_underlay: bool) -> list[Line]:
     return [[(f" {tr('on {nodes}', nodes=tunnel.join(map(one_line, nodes)))}", "dim")]]
 
 
-def _note_lines(hops: Sequence[Hop]) -> Iterator[Line]:
+def _note_lines(hops: Sequence[Waypoint]) -> Iterator[Line]:
     for hop in hops:
         is_routine = hop.kind == "router" and not hop.translates  # it only chose the next hop
         if not hop.note or is_routine:
@@ -155,19 +153,19 @@ def _note_lines(hops: Sequence[Hop]) -> Iterator[Line]:
             yield [(f" {glyphs().changed} ", "change"), (name, "dim"), (note, "change")]
 
 
-def _kind(hop: Hop) -> str:
+def _kind(hop: Waypoint) -> str:
     return tr(_ENDINGS.get(hop.kind, hop.kind))
 
 
-def _label(hop: Hop) -> str:
+def _label(hop: Waypoint) -> str:
     name = one_line(hop.label or hop.name or _kind(hop))
     return f"{_sign(hop)} {name}" if hop.kind in _ENDINGS else name
 
 
-def _sign(ending: Hop) -> str:
+def _sign(ending: Waypoint) -> str:
     signs = glyphs()
     return {"drop": signs.bad, "reply": signs.ok, "controller": signs.unknown}[ending.kind]
 
 
-def _tone(hop: Hop) -> Tone:
+def _tone(hop: Waypoint) -> Tone:
     return _TONES.get(hop.kind, "strong")

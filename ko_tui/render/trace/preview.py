@@ -12,14 +12,14 @@ from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.verdict import outcome_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
 
 
-def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool) -> list[Line]:
+def preview_lines(result: Connection | None, width: int, *, flows_alone: bool) -> list[Line]:
     """Return the verdict, its cause and the path, for ``width`` cells; without a result, a note."""
     if result is None:
         return text_lines(tr("No preview: the flows are not loaded. Press Enter to trace."), tone="dim")
-    explained = result.whole
+    explained = result.explained
     lines = [outcome_line(result)]
     lines += text_lines(*explained.cause.splitlines())
     if flows_alone:

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from rich.cells import cell_len
 
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import PathPart, PathStep, StepKind
+from ko_tui.ovn.explain.model import Basis, Effect, PathStep
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, padded, text_lines
 from ko_tui.util.escaping import one_line
 
-_PARTS: Mapping[PathPart, str] = {
+_PARTS: Mapping[str, str] = {
     "dns": N_("DNS"),
     "route": N_("kernel route"),
     "device": N_("interface"),
@@ -31,16 +31,21 @@ _PARTS: Mapping[PathPart, str] = {
 def step_pieces(step: PathStep) -> tuple[Piece, str, Piece]:
     """Return the sign of a step, the name of its part, and its text."""
     signs = glyphs()
-    by_kind: Mapping[StepKind, Piece] = {
-        "plain": (signs.down, ""),
-        "rewrite": (signs.changed, "change"),
-        "drop": (signs.bad, "bad"),
-        "doubt": (signs.unknown, "warn"),
-        "unread": (signs.unknown, "warn"),
-        "untested": (signs.dashed, "dim"),
+    by_effect: Mapping[Effect, Piece] = {
+        Effect.REWRITES: (signs.changed, "change"),
+        Effect.STOPS: (signs.bad, "bad"),
+        Effect.STOPS_SOME: (signs.bad, "bad"),
+        Effect.BLOCKS: (signs.bad, "bad"),
+        Effect.MAY_STOP: (signs.unknown, "warn"),
+        Effect.NOT_READ: (signs.unknown, "warn"),
     }
-    sign, tone = by_kind[step.kind]
-    return (sign, tone or "dim"), tr(_PARTS[step.part]), (adapt_glyphs(one_line(step.text)), tone)
+    passing: Piece = (signs.dashed, "dim") if step.basis is Basis.ASSUMED else (signs.down, "")
+    sign, tone = by_effect.get(step.effect, passing)
+    return (
+        (sign, tone or "dim"),
+        tr(_PARTS.get(step.part, step.part)),
+        (adapt_glyphs(one_line(step.text)), tone),
+    )
 
 
 def step_lines(steps: Sequence[PathStep]) -> Iterator[Line]:
@@ -54,11 +59,13 @@ def step_lines(steps: Sequence[PathStep]) -> Iterator[Line]:
 
 def step_title(step: PathStep) -> str:
     """Return the part and the place of a step."""
-    return f" {glyphs().dot} ".join(filter(None, (tr(_PARTS[step.part]), one_line(step.place))))
+    return f" {glyphs().dot} ".join(
+        filter(None, (tr(_PARTS.get(step.part, step.part)), one_line(step.place)))
+    )
 
 
 def step_card(step: PathStep, next_steps: Sequence[str]) -> list[Line]:
     """Return the whole text of a step. One that loses the packet also has the trace's ``next_steps``."""
     _, _, text = step_pieces(step)
-    advice = next_steps if step.kind in ("drop", "doubt", "unread") else ()
+    advice = () if step.passes else next_steps
     return [[text], *text_lines(*(f"{glyphs().arrow} {line}" for line in advice))]

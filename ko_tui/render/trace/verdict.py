@@ -18,7 +18,7 @@ from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
 
 _OPTION_SHORTCUTS = {  # the shortcut of the trace screen that does the same as an option
     "--backend": "edit",
@@ -30,9 +30,9 @@ _OPTION_SHORTCUTS = {  # the shortcut of the trace screen that does the same as 
 _OPTION = regex(rf"(?:{'|'.join(_OPTION_SHORTCUTS)}|--ct)(?![\w-])|--engine ")
 
 
-def outcome_line(result: TraceResult) -> Line:
+def outcome_line(result: Connection) -> Line:
     """Return the headline of a connection. If only the closest flows explain a drop, return its place and those."""
-    explained = result.whole
+    explained = result.explained
     end = main_outcome(explained.trace)
     has_other_cause = bool(explained.cause) or explained.rule_verdict is not None
     if not explained.why or has_other_cause or end is None or end.decided is None:
@@ -61,18 +61,18 @@ def _headline_piece(outcome: Outcome, headline: str, explained: ExplainedTrace) 
     return text, "warn" if explained.skips_policy and explained.arrives else tone
 
 
-def note_lines(explained: ExplainedTrace) -> list[Line]:
+def note_lines(explained: ExplainedTrace, *, has_all_endpoints: bool = False) -> list[Line]:
     """Return the cause, the flow that dropped the packet, and the notes: doubts as warnings and remarks in grey."""
     lines = text_lines(*explained.cause.splitlines(), tone="strong")
     lines += text_lines(f"{explained.decided} {flow_age(explained)}".strip(), tone="dim")
     for note in dict.fromkeys(explained.notes):
-        lines += warnings([note], "") if _is_doubt(note, explained) else text_lines(note, tone="dim")
+        lines += warnings([note], "") if _is_doubt(note, has_all_endpoints) else text_lines(note, tone="dim")
     return lines
 
 
-def _is_doubt(note: str, explained: ExplainedTrace) -> bool:
+def _is_doubt(note: str, has_all_endpoints: bool) -> bool:
     if isinstance(note, EndpointRemark):  # a random endpoint is a doubt if the others were not traced
-        return not explained.endpoints
+        return not has_all_endpoints
     return not isinstance(note, Remark)
 
 
@@ -86,11 +86,11 @@ def flow_age(explained: ExplainedTrace) -> str:
     return tr("This flow has existed since {time}.", time=since)
 
 
-def entry_point_lines(result: TraceResult) -> list[Line]:
+def entry_point_lines(result: Connection) -> list[Line]:
     """Return where a packet from outside or from a NAT gateway enters OVN, and what translated it before."""
-    if any(step.kind == "drop" for step in result.flows.steps_before):
+    if any(step.stops for step in result.explained.steps_before):
         return []
-    reasons = (reason for part in result.parts for reason in part.plan.reasons)
+    reasons = (reason for part in result.path.legs for reason in part.plan.reasons)
     return text_lines(*(reason.why for reason in reasons if reason.field == "way in"))
 
 

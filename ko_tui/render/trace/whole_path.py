@@ -21,9 +21,9 @@ from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.recorded import PointCounts
+    from ko_tui.backend.paths.connection.rows import WholePath
     from ko_tui.backend.paths.trace.ofproto_counts import FlowCount, LiveCounts
     from ko_tui.backend.paths.trace.ofproto_model import NodePass, TableLookup
-    from ko_tui.backend.paths.trace.whole_path import WholePath
     from ko_tui.ovn.explain.model import PathStep
     from ko_tui.ovn.explain.trace.rail import RailRow
 
@@ -71,7 +71,7 @@ def row_card(
         return step_title(row.step), openflow.step_lines(path.datapath, node_pass, lookup, count)
     if row.kind == "checks":
         return tr("Checks that pass"), list(step_lines(_passed(path)))
-    advice = [replace_options_with_keys(text, keys) for text in path.result.whole.next_steps]
+    advice = [replace_options_with_keys(text, keys) for text in path.result.explained.next_steps]
     step = replace(row.step, text=replace_options_with_keys(row.step.text, keys))
     return step_title(step), step_card(step, advice)
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.model.flows.logical import DatapathInfo
-    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.backend.paths.trace.request import TraceRequest
     from ko_tui.ovn.explain.model import ExplainedStage
 
@@ -35,8 +35,8 @@ def open_trace(
         else:
             screen.notices.show_error(error)
 
-    def trace(session: Cluster, cancel: Cancel) -> TraceResult:
-        from ko_tui.backend.paths.trace.whole import trace_request  # loads the simulator
+    def trace(session: Cluster, cancel: Cancel) -> Connection:
+        from ko_tui.backend.paths.connection.tracing import trace_request  # loads the simulator
 
         return trace_request(session, request, cancel=cancel)
 

@@ -11,10 +11,10 @@ from textual.widget import Widget
 from textual.widgets import Input
 
 from ko_tui.backend.model.names.lookup import allowed_ports
+from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.trace.commands import trace_command
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.cluster.inventory import Inventory
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
 
 EMPTY_FORM_HINT = N_("Type a name, or press Enter first to type an address. The verdict appears here.")
@@ -348,12 +348,12 @@ class BuilderScreen(FormScreen):
         self.cancel_task("plan")
         self.notices.clear()
 
-        def trace(session: Cluster, cancel: Cancel) -> TraceResult:
+        def trace(session: Cluster, cancel: Cancel) -> Connection:
             return trace_whole_path(
                 session, plan or prepare_trace(session, request, cancel=cancel), cancel=cancel
             )
 
-        def open_result(result: TraceResult) -> None:
+        def open_result(result: Connection) -> None:
             remember_trace(self, request, result.outcome)
             self.mark_loaded(self.count_text, self.taken_at or None)
             if self.edited is None:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_reply
 from ko_tui.backend.paths.trace.request import parse_other
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_reply
 from ko_tui.i18n import tr
 from ko_tui.render.lines import text_lines
 from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.fix.repairs import FixResult
-    from ko_tui.backend.paths.trace.model import TraceResult
 
 
 class PacketCommands:
@@ -32,8 +32,8 @@ class PacketCommands:
     def action_reply(self) -> None:
         screen = self._screen
         result = screen.result
-        if result.return_path is not None:
-            self._open_reply(result.return_path.result)
+        if reply := result.path.reply_leg:
+            self._open_reply(Connection((Path.of(reply),)))
             return
         screen.run_task(
             "trace",
@@ -43,7 +43,7 @@ class PacketCommands:
             opens_screen=True,
         )
 
-    def _open_reply(self, reply: TraceResult) -> None:
+    def _open_reply(self, reply: Connection) -> None:
         self._screen.app.push_screen(make_screen("trace result", reply, is_reply=True))
 
     def action_since(self) -> None:
@@ -77,7 +77,7 @@ class PacketCommands:
                 make_screen("repairs", screen.mode, result.repairs, render(), render(unfolded=True))
             )
         elif result.works and screen.result.works is False:  # the cause is outside of the logical flows
-            whole = screen.result.whole
+            whole = screen.result.explained
             cause = text_lines(whole.headline, *whole.cause.splitlines(), tone="bad")
             screen.show_text(tr("Repairs"), lines=[*cause, *text_lines(*whole.next_steps)])
         else:
@@ -96,7 +96,7 @@ class PacketCommands:
             self._compare_with_previous()
             return
 
-        def trace_other(session: Cluster, cancel: Cancel) -> TraceResult:
+        def trace_other(session: Cluster, cancel: Cancel) -> Connection:
             return trace_request(session, parse_other(args, result.plan.request), cancel=cancel)
 
         self._screen.run_task(
@@ -113,7 +113,7 @@ class PacketCommands:
         else:
             self._show_comparison(previous, self._screen.result)
 
-    def _show_comparison(self, first: TraceResult, second: TraceResult) -> None:
+    def _show_comparison(self, first: Connection, second: Connection) -> None:
         self._screen.show_text(tr("two packets"), lines=two_traces_lines(first, second))
 
     def action_name(self) -> None:

@@ -12,9 +12,9 @@ from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.trace.command import with_round_trip
 from ko_tui.backend.network.services.endpoints import backend_pods
+from ko_tui.backend.paths.connection.preview import adapt_plan, can_adapt, trace_by_flows
+from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.trace.plan import preview_plan
-from ko_tui.backend.paths.trace.preview import adapt_plan, can_adapt, trace_by_flows
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.trace.plan import plan_lines, problem_lines, waiting_lines
@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
+    from ko_tui.backend.paths.trace.model import TracePlan
     from ko_tui.backend.paths.trace.request import TraceRequest
     from ko_tui.errors import KoError
     from ko_tui.screens.frame.form import FormScreen
@@ -40,7 +41,7 @@ class Preview(Struct, frozen=True):
 
     plan: TracePlan
     backends: Sequence[str]
-    result: TraceResult | None
+    result: Connection | None
 
 
 class Previewer:
@@ -137,7 +138,7 @@ def _make_preview(
     return Preview(plan, backends, None if cancel.cancelled else _trace(session, plan, cancel))
 
 
-def _trace(session: Cluster, plan: TracePlan, cancel: Cancel) -> TraceResult | None:
+def _trace(session: Cluster, plan: TracePlan, cancel: Cancel) -> Connection | None:
     """Return the full trace with its reply for a snapshot; for a live cluster, what the flows alone decide."""
     if session.live:
         return trace_by_flows(session, plan)

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
     from ko_tui.backend.commands.follow.model import PathCapture
-    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.screens.trace.verdict import VerdictScreen
 
 TOPIC = "packets"
@@ -57,21 +57,21 @@ class RealPackets:
             self._screen.notices.warn(tr("A probe or capture is running. Press Ctrl+C to stop it."))
         return TOPIC not in self._screen.tasks
 
-    def _probe(self, traced: TraceResult) -> None:
+    def _probe(self, traced: Connection) -> None:
         screen = self._screen
 
-        def probe(session: Cluster, cancel: Cancel) -> TraceResult:
+        def probe(session: Cluster, cancel: Cancel) -> Connection:
             from ko_tui.backend.commands.trace.probe import with_probe  # loads the parsers of a kernel
 
             return with_probe(session, traced, cancel, lambda failed: screen.report_progress(cancel, failed))
 
         screen.run_task(TOPIC, probe, self._show, label=tr("probing"), on_progress=self._show, cleans_up=True)
 
-    def _follow(self, traced: TraceResult) -> None:
+    def _follow(self, traced: Connection) -> None:
         screen = self._screen
         shown = screen.result if screen.result.attempt else traced
 
-        def count(session: Cluster, cancel: Cancel) -> TraceResult:
+        def count(session: Cluster, cancel: Cancel) -> Connection:
             if record := recorded_packets(session, traced.plan).capture:
                 return with_recorded_capture(shown, record)
             paths = follow(
@@ -98,7 +98,7 @@ class RealPackets:
         else:
             self._screen.show_result(with_counts(self._screen.result, progress))
 
-    def _show(self, result: TraceResult) -> None:
+    def _show(self, result: Connection) -> None:
         screen = self._screen
         screen.notices.clear()
         if result.works and result.diagnosis.find({"probe.differs"}):

@@ -15,11 +15,11 @@ from textual.widgets import Static
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.paths.connection.rows import WholePath
+from ko_tui.backend.paths.connection.service import show_endpoint
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.recorded import connection_key, has_whole_path, recorded_packets
 from ko_tui.backend.paths.trace.replay import replay_trace
-from ko_tui.backend.paths.trace.service import with_endpoint
-from ko_tui.backend.paths.trace.whole import trace_request
-from ko_tui.backend.paths.trace.whole_path import WholePath
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.lines import Line, plain
@@ -46,7 +46,7 @@ from ko_tui.widgets.trace_view import TraceView
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.trace.model import ServiceEndpoint, TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.backend.paths.trace.ofproto_model import TableLookup
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.frame.links import ObjectLookup
@@ -127,14 +127,15 @@ class TraceScreen(VerdictScreen):
         ),
     )
 
-    def __init__(self, result: TraceResult, *, is_reply: bool = False) -> None:
+    def __init__(self, result: Connection, *, is_reply: bool = False) -> None:
         super().__init__(result)
         self.is_reply = is_reply
         self.is_provisional = not is_reply
         self.counters = PacketCounters(self, self._show_counts)
         self.add_commands(PacketCommands(self))
         self.add_commands(RealPackets(self))
-        self._pending_endpoint: ServiceEndpoint | None = None  # while its trace runs
+        self._logical = result  # before the hosts are read
+        self._pending_endpoint = 0  # its index, while its trace runs
 
     def body(self) -> Iterable[Widget]:
         yield Static(id="verdict", markup=False)
@@ -201,9 +202,9 @@ class TraceScreen(VerdictScreen):
         else:
             self.add_return_path(self._explain_drop)
 
-    def show_result(self, result: TraceResult) -> None:
+    def show_result(self, result: Connection) -> None:
         """Update the path too. The stages stay, unless a kernel sends another packet than was traced."""
-        has_same_stages = result.flows.trace is self.result.flows.trace
+        has_same_stages = result.leg.flows.trace is self.result.leg.flows.trace
         super().show_result(result)
         if result.failed_reply:  # for its hint
             self.refresh_bindings()
@@ -214,7 +215,7 @@ class TraceScreen(VerdictScreen):
             self._find_objects()
 
     def _explain_drop(self) -> None:
-        if str(self.result.flows.verdict) == "dropped":
+        if str(self.result.leg.flows.verdict) == "dropped":
             self.add_drop_reason()
 
     def _find_objects(self) -> None:
@@ -225,21 +226,21 @@ class TraceScreen(VerdictScreen):
             return [
                 flow_objects(
                     session,
-                    [stage.stage.uuid for stage in part.explained.stages if stage.stage.uuid],
+                    [stage.stage.uuid for stage in part.flows.stages if stage.stage.uuid],
                 )
-                for part in result.parts
+                for part in result.path.legs
             ]
 
         def attach(objects_by_part: list[dict[str, ObjectRef]]) -> None:
-            for part, objects in zip(result.parts, objects_by_part, strict=True):
-                for stage in part.explained.stages:
+            for part, objects in zip(result.path.legs, objects_by_part, strict=True):
+                for stage in part.flows.stages:
                     if not stage.objects and (owner := objects.get(stage.stage.uuid)) is not None:
                         stage.objects = [owner]
             self.show_details()
 
         self.run_task("objects", find, attach)
 
-    def _replace_result(self, result: TraceResult) -> None:
+    def _replace_result(self, result: Connection) -> None:
         """Show another trace of the same request."""
         for topic in (
             "way-back",
@@ -251,7 +252,7 @@ class TraceScreen(VerdictScreen):
             self.cancel_task(topic)
         if connection_key(result.plan) != connection_key(self.result.plan):
             self.packets = RecordedPackets()
-        self.result = result
+        self.result = self._logical = result
         self.is_provisional = not self.is_reply
         self.caveats = ()
         self.counters.current = self.stages.counts = None
@@ -280,27 +281,27 @@ class TraceScreen(VerdictScreen):
 
     def on_rail_view_endpoint_wanted(self, event: RailView.EndpointWanted) -> None:
         result = self.result
-        choices = result.choices
+        choices = list(result.endpoints)
         if not choices:
             self.notices.show(tr("This trace has no other endpoints to choose from."))
             return
-        current = self._pending_endpoint if "trace" in self.tasks else result.shown_endpoint(choices)
-        position = choices.index(current) + event.step if current in choices else 0
-        self._pending_endpoint = endpoint = choices[position % len(choices)]
+        current = self._pending_endpoint if "trace" in self.tasks else result.shown
+        self._pending_endpoint = (current + event.step) % len(choices)
+        endpoint = choices[self._pending_endpoint]
 
-        def trace(session: Cluster, cancel: Cancel) -> TraceResult:
-            return with_endpoint(session, result, endpoint.address, cancel=cancel)
+        def trace(session: Cluster, cancel: Cancel) -> Connection:
+            return show_endpoint(session, self._logical, endpoint, cancel=cancel)
 
         self.run_task("trace", trace, self._replace_result, label=tr("tracing"))
 
     def _trace_again(self) -> None:
         request = self.result.plan.request
 
-        def trace(session: Cluster, cancel: Cancel) -> TraceResult:
+        def trace(session: Cluster, cancel: Cancel) -> Connection:
             session.refresh()
             return trace_request(session, request, cancel=cancel)
 
-        def show(result: TraceResult) -> None:
+        def show(result: Connection) -> None:
             self.previous_result = self.result
             self.taken_at = 0.0
             self._replace_result(result)
@@ -314,15 +315,14 @@ class TraceScreen(VerdictScreen):
             self.notices.show(tr("Select a stage that the packet is known to reach."))
             return
         rail, number = self.stages.rail.locate(self.stages.current_number)
-        result = self.result.failed_reply if rail is self.stages.rail.reply else self.result
-        assert result is not None
+        legs = self.result.path.legs
+        reply = self.result.failed_reply if rail is self.stages.rail.reply else None
+        leg = reply or legs[0 if number < len(legs[0].flows.stages) else -1]
         deciding_object = self.current_object()
-        stage = result.whole.stages[number].stage.name
+        stage = rail.stages[number].stage.name
 
         def compare(session: Cluster, cancel: Cancel) -> list[Line]:
-            is_in_second_part = number >= len(result.explained.stages)
-            part = result.parts[1 if is_in_second_part else 0]
-            with replay_trace(session, part, cancel=cancel) as replay:
+            with replay_trace(session, leg, cancel=cancel) as replay:
                 return stage_why_not_lines(replay, stage)
 
         def show(lines: list[Line]) -> None:

@@ -8,13 +8,15 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
 from textual.widgets import Static
 
 from ko_tui.backend.access.recorded import RecordedPackets
-from ko_tui.backend.commands.trace.command import with_openflow, with_round_trip
+from ko_tui.backend.commands.trace.command import add_openflow, with_round_trip
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.simulator import southbound_is_cached
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
 from ko_tui.backend.paths.trace.recorded import time_text
 from ko_tui.backend.paths.trace.replay import replay_trace
@@ -35,7 +37,7 @@ from ko_tui.widgets.content import FoldedText
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
     from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 
 TALL_TERMINAL_ROWS = 30
@@ -49,17 +51,17 @@ class VerdictScreen(BaseScreen):
     mode = "trace"
     file_suffixes = (".txt", ".md", ".json", ".kosnap")
 
-    def __init__(self, result: TraceResult) -> None:
+    def __init__(self, result: Connection) -> None:
         super().__init__()
         self.result = result
-        self.previous_result: TraceResult | None = None  # before the trace was repeated
+        self.previous_result: Connection | None = None  # before the trace was repeated
         self.failed_probe: Finding | None = None  # the verdict of the last one
         self.packets = RecordedPackets()  # the last probe and the last capture
         self.is_provisional = False  # until the whole path is read
         self._completed = result  # the whole connection, without real packets
-        self._waiting: Callable[[TraceResult], None] | None = None
+        self._waiting: Callable[[Connection], None] | None = None
 
-    def show_result(self, result: TraceResult) -> None:
+    def show_result(self, result: Connection) -> None:
         """Show the same trace with more in it."""
         if result.outcome is not self.result.outcome:
             remember_trace(self, result.plan.request, result.outcome)
@@ -69,7 +71,7 @@ class VerdictScreen(BaseScreen):
             self.count_text = tr("recorded at {time}", time=time_text(result.recorded_at).partition(" ")[2])
             self.update_title()
 
-    def when_complete(self, then: Callable[[TraceResult], None]) -> None:
+    def when_complete(self, then: Callable[[Connection], None]) -> None:
         """Call ``then`` with the trace of the whole connection, as soon as that is read."""
         if "way-back" in self.tasks:
             self._waiting = then
@@ -92,18 +94,18 @@ class VerdictScreen(BaseScreen):
         result = self._completed = self.result
         self._waiting = None
 
-        def add(checked: TraceResult) -> None:
+        def add(checked: Connection) -> None:
             datapath = self.result.datapath  # it may have arrived meanwhile
             self._completed = checked
             self.is_provisional = False
             self.show_result(
-                self._after_failed_probe(with_openflow(checked, datapath) if datapath else checked)
+                self._after_failed_probe(add_openflow(checked, datapath) if datapath else checked)
             )
             then()
             if self._waiting:
                 self._waiting(checked)
 
-        def check(session: Cluster, cancel: Cancel) -> TraceResult:
+        def check(session: Cluster, cancel: Cancel) -> Connection:
             frontend = TaskFrontend()
             checked = with_round_trip(session, result, cancel, frontend)
             self.report_caveats(cancel, frontend.notes)
@@ -111,13 +113,13 @@ class VerdictScreen(BaseScreen):
 
         self.run_task("way-back", check, add, label=tr("reading the whole path"))
 
-    def _after_failed_probe(self, result: TraceResult) -> TraceResult:
+    def _after_failed_probe(self, result: Connection) -> Connection:
         """Return a new trace as not checked if it passes, since the last probe may have seen what it cannot."""
         if self.failed_probe is None or not result.works:
             return result
         title = tr("The last probe failed, and was not repeated: {why}", why=self.failed_probe.title)
-        return result.decided_by(
-            verdict_finding("probe.outdated", Verdict.UNKNOWN, title, tr("Try it for real with --probe."))
+        return result.depending_on(
+            Hop.of("probe", "", verdict_finding("probe.outdated", Verdict.UNKNOWN, title))
         )
 
     def add_drop_reason(self) -> None:
@@ -125,7 +127,7 @@ class VerdictScreen(BaseScreen):
 
         def add(sentence: str) -> None:
             if sentence:
-                self.result = self.result.with_closest_miss(sentence)
+                self.result = replace(self.result, closest_miss=sentence)
             self.show_verdict()
 
         self.run_task("why-dropped", partial(_closest_miss, self.result), add)
@@ -138,12 +140,12 @@ class VerdictScreen(BaseScreen):
             return
 
         def add(datapath: DatapathTrace) -> None:
-            self.show_result(with_openflow(self.result, datapath))
+            self.show_result(add_openflow(self.result, datapath))
             then(datapath)
 
         self.run_task(
             "datapath",
-            lambda session, cancel: trace_requested_datapath(session, result, cancel),
+            lambda session, cancel: trace_requested_datapath(session, result.leg, cancel),
             add,
             label=tr("tracing on the nodes"),
             opens_screen=True,
@@ -159,23 +161,23 @@ class VerdictScreen(BaseScreen):
         return export.as_text(self.result)
 
     def exact_commands(self) -> list[str]:
-        notes = [f"# {visible(note)}" for note in self.result.whole.notes]
-        notes += [f"# > {visible(for_shell(step))}" for step in self.result.whole.next_steps]
+        notes = [f"# {visible(note)}" for note in self.result.explained.notes]
+        notes += [f"# > {visible(for_shell(step))}" for step in self.result.explained.next_steps]
         return [*shell_commands(self.result), *notes]
 
     def raw_text(self) -> tuple[str, str]:
         texts = (
-            f"{shlex.join(part.plan.ovn_trace)}\n{part.explained.trace.text}" for part in self.result.parts
+            f"{shlex.join(part.plan.ovn_trace)}\n{part.flows.trace.text}" for part in self.result.path.legs
         )
         return "\n".join(texts), "trace"
 
 
-def _closest_miss(result: TraceResult, session: Cluster, cancel: Cancel) -> str:
+def _closest_miss(result: Connection, session: Cluster, cancel: Cancel) -> str:
     """Return a sentence on why the deciding stage dropped the packet; "" if the southbound data is not cached."""
     outcome = main_outcome(result.explained.trace)
     if outcome is None or outcome.stage is None or not southbound_is_cached(session):
         return ""
-    with replay_trace(session, result, cancel=cancel, may_download=False) as replay:
+    with replay_trace(session, result.path.legs[-1], cancel=cancel, may_download=False) as replay:
         for drop in dropped_branches(replay.simulation):
             if drop.end.visited.name == outcome.stage.name:
                 return replay.explain(drop).sentence

@@ -88,7 +88,9 @@ class HistoryScreen(DetailsScreen[StateChange]):
         screen_width = self.app.size.width
         width = screen_width - 4 if self.is_stacked else screen_width * 2 // 5 - 5  # as in styles.tcss
         trace = (
-            [BLANK, *rail_lines(make_rail(change.result.whole), width, Weight.MAJOR)] if change.result else []
+            [BLANK, *rail_lines(make_rail(change.result.explained), width, Weight.MAJOR)]
+            if change.result
+            else []
         )
         self.pane.show(state_change_lines(change, self._cluster_time) + trace)
 

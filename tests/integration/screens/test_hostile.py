@@ -58,13 +58,13 @@ def test_text_stays_text(text: str) -> None:
 @pytest.mark.parametrize("width", [30, 60, 80, 200])
 @pytest.mark.parametrize("boxes", [True, False])
 def test_the_picture_fits_whatever_the_names_are(width: int, boxes: bool) -> None:
-    from ko_tui.ovn.explain.model import Hop
+    from ko_tui.ovn.explain.model import Waypoint
 
     hops = [
-        Hop("port", HOSTILE[4]),
-        Hop("switch", HOSTILE[0]),
-        Hop("router", HOSTILE[3]),
-        Hop("drop", "", HOSTILE[1]),
+        Waypoint("port", HOSTILE[4]),
+        Waypoint("switch", HOSTILE[0]),
+        Waypoint("router", HOSTILE[3]),
+        Waypoint("drop", "", HOSTILE[1]),
     ]
     for line in picture(hops, width, boxes=boxes)[:3]:
         assert cell_len(plain(line)) <= width

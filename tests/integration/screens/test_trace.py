@@ -10,15 +10,15 @@ import weakref
 from pathlib import Path
 
 import pytest
+from ko_tui.render.trace.leg.commands import shell_commands, trace_command
 
 from ko_tui.backend.access import progress
 from ko_tui.backend.access.source import ApiUnavailableError, Cancel
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.config import Settings
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.render.trace.export import as_text
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
@@ -520,7 +520,7 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
     async with running(open_session=open_model) as driven:
         first = await driven.traced("default/client default/server icmp")
         await driven.sees("OVN forwards it to default/server", "Return path OK.")
-        assert first.result.return_path is not None
+        assert first.result.path.reply_leg is not None
         await driven.press("b")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
         await driven.sees("OVN forwards it to default/client", "reply")
@@ -550,12 +550,12 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
-        await driven.until(lambda: screen.result.return_path)
+        await driven.until(lambda: screen.result.path.reply_leg)
         asked = screen.result
         await driven.press("r")
         await driven.until(lambda: screen.result.explained is not asked.explained, "traced again")
-        await driven.until(lambda: screen.result.return_path, "its own answer")
-        assert screen.result.return_path is not asked.return_path
+        await driven.until(lambda: screen.result.path.reply_leg, "its own answer")
+        assert screen.result.path.reply_leg is not asked.path.reply_leg
 
 
 @pytest.mark.slow

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.paths.trace.whole import trace_request
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.screens.frame.tasks import TaskResult
 from ko_tui.screens.frame.text import TextScreen
 from ko_tui.widgets.text_view import TextView

@@ -102,7 +102,7 @@ async def test_left_and_right_pick_the_endpoint_of_a_service(running: Running) -
         for key, port in (("right", "web-1.default"), ("right", "client.default"), ("left", "web-1.default")):
             await driven.press(key)
             await driven.until(lambda port=port: screen.result.explained.trace.outputs == [port], port)
-        assert len(screen.result.explained.endpoints) == 3
+        assert len(screen.result.endpoints) == 3
 
 
 @pytest.mark.slow

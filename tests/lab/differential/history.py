@@ -22,9 +22,8 @@ from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.database_log.past_state import cluster_with_databases
 from ko_tui.backend.network.writers.manifests import ObjectManifest
 from ko_tui.backend.network.writers.northbound import NorthboundTransaction
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.trace.request import TraceRequest, parse_words
-from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.history import read_history
 from tests.lab.differential.what_if import Change, Changes
@@ -50,8 +49,7 @@ def works(session: Cluster, copy: OvnCopy, request: TraceRequest) -> bool:
     now = cluster_with_databases(session, copy.databases())
     try:
         result = trace_request(now, request)
-        back = trace_return_path(now, result) if result.explained.arrives else None
-        return result.whole.arrives and not (back and back.why)
+        return result.explained.arrives and not trace_reply(now, result).failed_reply
     except KoError:
         return False
     finally:

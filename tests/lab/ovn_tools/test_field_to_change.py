@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.diagnosis.field_to_change import FIELD, field_to_change
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from tests.support.ovn_programs import needs_ovn
 from tests.support.suggested_commands import CommandRunner
 from tests.unit.made_faults import Fault, model_with
@@ -80,7 +80,9 @@ def test_field_and_its_command(case: str, tmp_path: Path) -> None:
     with model_with(fault, tmp_path) as cluster, CommandRunner(cluster, tmp_path) as runner:
         result = trace_request(cluster, parse_line(connection))
         diagnosis = result.diagnosis
-        field = field_to_change(result.traced, result.model, diagnosis, next(iter(diagnosis.causes), None))
+        field = field_to_change(
+            result.leg.traced, result.leg.model, diagnosis, next(iter(diagnosis.causes), None)
+        )
         assert (field and f"{field.cause.kind} {field.cause.name} {field.facts[FIELD]}") == expected, (
             diagnosis
         )

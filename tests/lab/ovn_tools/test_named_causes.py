@@ -11,8 +11,8 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.map.query import network_map
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from tests.unit.made_faults import Fault, model_with
 
 pytestmark = pytest.mark.skipif(

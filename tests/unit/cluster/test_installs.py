@@ -16,11 +16,11 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.facts.controller import controller_flags, controller_release
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.reach import reachability
-from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from tests.support.folders import FIXTURES
 from tests.support.pod_states import read_states
 
@@ -37,7 +37,7 @@ def clusters() -> Iterator[Clusters]:
         yield {"cilium": cilium, "kube-proxy": proxy, "second-cni": second}
 
 
-def traced(cluster: Cluster, line: str) -> TraceResult:
+def traced(cluster: Cluster, line: str) -> Connection:
     return trace_whole_path(cluster, make_plan(cluster, parse_line(line, namespace="shop")))
 
 
@@ -82,7 +82,7 @@ def test_a_trace_names_the_proxy_and_the_failing_endpoint(
     result = traced(clusters[install], "client svc/mixed tcp 80")
     note = result.diagnosis.find({"service_proxy"})
     assert note is not None and note.facts["proxy"] == install
-    assert {choice.pod: choice.responds for choice in result.choices} == {
+    assert {path.endpoint.pod: path.responds for path in result.paths} == {
         "shop/mixed-1": True,
         "shop/mixed-2": False,
     }

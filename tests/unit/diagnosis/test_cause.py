@@ -17,6 +17,7 @@ from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import NETWORK_POLICIES, NotFoundError
 from ko_tui.backend.network.policies.explanations import denying_rule, explain_security_groups, failed_rule
 from ko_tui.backend.network.policies.peers import NAMESPACE_NAME, Peer
+from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_path
 from ko_tui.backend.paths.diagnosis.cause import with_first_backend
 from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
     explain_policy_route,
@@ -26,7 +27,6 @@ from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.trace_model import Stage
@@ -82,7 +82,7 @@ def test_the_next_step_after_a_route_is_the_route(session: Cluster) -> None:
 def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Cluster) -> None:
     """ovn-trace may leave open to which."""
     plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns udp 53"))
-    packet = with_first_backend({"ip4.dst": "?", "udp.dst": "?"}, trace_whole_path(session, plan).traced)
+    packet = with_first_backend({"ip4.dst": "?", "udp.dst": "?"}, trace_whole_path(session, plan).leg.traced)
     assert packet == {"ip4.dst": "10.16.0.4", "udp.dst": "53"}
 
 

@@ -39,8 +39,8 @@ def test_policy_that_overrides_a_peering_is_named_in_both_directions() -> None:
     request = TraceQuery(("default/client", "tenant-b/b1", "icmp")).run(session).trace.diagnosis.deciding
     assert (request.key, request.facts["priority"]) == ("diverted", 29000)
     assert request.facts["match"] == "ip4.dst == 10.60.0.0/24"
-    reply = TraceQuery(("tenant-b/b1", "default/client", "icmp")).run(session).trace.return_path
-    assert reply.why == request.title
+    reply = TraceQuery(("tenant-b/b1", "default/client", "icmp")).run(session).trace.diagnosis.deciding
+    assert reply.facts["reason"] == request.title
 
 
 def test_subnet_name_with_a_digit_is_one_problem_in_all_commands() -> None:

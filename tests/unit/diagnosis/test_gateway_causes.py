@@ -25,10 +25,10 @@ from ko_tui.backend.network.gateways.routes import LogicalRouter, OwnHop, OwnHop
 from ko_tui.backend.network.policies.explanations import overriding_exceptions
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.rows import SharedAddress
+from ko_tui.backend.paths.connection.endpoint_selection import hashed_fields
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from ko_tui.backend.paths.trace.endpoint_selection import hashed_fields
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.output.listings import parse_groups
 from tests.support.changed_model import changed_model
 from tests.support.changed_rows import ChangedCluster

@@ -19,17 +19,16 @@ from ko_tui.backend.commands.trace.reporting import trace_report
 from ko_tui.backend.model.facts.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.logical import datapaths
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.diagnosis.bindings import (
     stop_at_unbound_ports,
     stop_where_misrouted,
 )
 from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace
@@ -45,7 +44,7 @@ pytestmark = pytest.mark.sweep
 GATEWAY = "cr-ovn-cluster-ovn-external"
 
 
-def traced(session: Cluster, line: str) -> TraceResult:
+def traced(session: Cluster, line: str) -> Connection:
     return trace_request(session, parse_line(line))
 
 
@@ -71,7 +70,7 @@ def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: st
     finding = result.diagnosis.deciding
     assert (finding.key, finding.object) == ("port.gateway" if port == GATEWAY else "port.unbound", owner)
     assert result.explained.hops[-1].name == port
-    assert result.explained.next_steps and trace_return_path(session, result) is None
+    assert result.explained.next_steps and not trace_reply(session, result).path.reply
     document = json.loads(json.dumps(to_json(trace_report(result, session.info, 0.0))))
     assert document["verdict"] == "dropped"
 
@@ -190,7 +189,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     explained = result.explained
     owners = f"{address} is assigned to several ports: default/server, default/web-0"
     assert explained.verdict is Verdict.UNKNOWN and explained.headline.startswith(owners)
-    assert f"grep -w {address}" in explained.next_steps[0] and trace_return_path(session, result) is None
+    assert f"grep -w {address}" in explained.next_steps[0] and not trace_reply(session, result).path.reply
     source, *words = line.split()
     (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
     assert (one.reached, one.why, one.key) == (None, explained.headline, "port.shared_address")

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.model.flows.owners import NorthboundRows
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.row_owners import find_owner

@@ -30,8 +30,8 @@ from ko_tui.backend.model.facts.drop_counters import (
 )
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_words
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import owner_label
@@ -285,7 +285,9 @@ def test_the_owner_of_a_rule_is_looked_up_until_it_is_found() -> None:
     lookup = f"{RuleResolver.__module__}.find_owner"
     with closing(open_model()) as cluster:
         trace = trace_request(cluster, parse_words(["default/server", "prod/api-6b9f7", "tcp", "80"]))
-        owners = flow_objects(cluster, [stage.stage.uuid for stage in trace.flows.stages if stage.stage.uuid])
+        owners = flow_objects(
+            cluster, [stage.stage.uuid for stage in trace.leg.flows.stages if stage.stage.uuid]
+        )
         flows = [stand_in_flow(cookie, 1) for cookie, owner in owners.items() if owner.kind == "ACL"]
         with patch(lookup, return_value=None):
             RuleResolver(cluster).load(flows)

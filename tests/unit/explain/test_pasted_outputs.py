@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.objects import port_group_object
 from ko_tui.ovn.explain.trace.explain import explain_trace

@@ -35,9 +35,9 @@ from ko_tui.backend.model.facts.routes import parse_links
 from ko_tui.backend.model.packets.capture import CaptureEvents
 from ko_tui.backend.model.packets.pcap import PcapStream
 from ko_tui.backend.model.packets.targets import CaptureTarget
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import ClusterError
 from ko_tui.render.follow import point_lines
 from ko_tui.render.lines import plain
@@ -94,7 +94,7 @@ class RecordedNodes(Node):
 
 
 @pytest.fixture(scope="module")
-def ping() -> Iterator[TraceResult]:
+def ping() -> Iterator[Connection]:
     session = open_model()
     yield trace_request(session, parse_line("default/client default/web-0 icmp"))
     session.close()
@@ -121,7 +121,7 @@ def points_of(node: str) -> dict[str, CapturePoint | None]:
     return {"pod_h": PODS.get(node), GENEVE: CapturePoint("tunnel_device", node, GENEVE, GENEVE)}
 
 
-def followed(trace: TraceResult, case: str, failing: str = "") -> PathCapture:
+def followed(trace: Connection, case: str, failing: str = "") -> PathCapture:
     """Return the path of a recorded case. ``failing`` is a read that fails, as "NODE: COMMAND"."""
     cluster = RecordedNodes(case, failing)
     kernels = KernelDrops(cluster)
@@ -192,9 +192,7 @@ FAULTS: list[tuple[str, str, str, dict[str, object]]] = [
 
 
 @pytest.mark.parametrize(("case", "place", "key", "facts"), FAULTS, ids=[fault[0] for fault in FAULTS])
-def test_place_and_cause(
-    ping: TraceResult, case: str, place: str, key: str, facts: dict[str, object]
-) -> None:
+def test_place_and_cause(ping: Connection, case: str, place: str, key: str, facts: dict[str, object]) -> None:
     path = followed(ping, case)
     assert path.loss is not None
     point = path.points[Gap.of(path.loss).point]
@@ -210,7 +208,7 @@ def test_place_and_cause(
         ("xfrm-block", "a: ip xfrm policy", "follow.sender_stack"),
     ],
 )
-def test_a_failed_read_leaves_the_place(ping: TraceResult, case: str, failing: str, key: str) -> None:
+def test_a_failed_read_leaves_the_place(ping: Connection, case: str, failing: str, key: str) -> None:
     path = followed(ping, case, failing)
     assert path.loss is not None and path.loss.key == key
 
@@ -223,14 +221,14 @@ def test_a_failed_read_leaves_the_place(ping: TraceResult, case: str, failing: s
         ("ipsec-healthy", [GENEVE, "eth0 (tunnel)", "eth0 (tunnel)", GENEVE]),  # only requests are encrypted
     ],
 )
-def test_healthy_tunnels(ping: TraceResult, case: str, places: list[str]) -> None:
+def test_healthy_tunnels(ping: Connection, case: str, places: list[str]) -> None:
     path = followed(ping, case)
     assert path.loss is None
     rows = [plain(line) for line in point_lines(path)[2:-1]]
     assert all(place in row for place, row in zip(places, rows, strict=True))
 
 
-def test_a_gateway_node_that_does_not_send_them_on(ping: TraceResult) -> None:
+def test_a_gateway_node_that_does_not_send_them_on(ping: Connection) -> None:
     """Its tunnel device sees the packets only as they arrive, so the network behind it is not blamed."""
     places = [
         ("a", "pod_h", ""),

@@ -10,8 +10,8 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowBatch
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE

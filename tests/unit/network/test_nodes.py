@@ -21,9 +21,9 @@ from ko_tui.backend.network.nodes import conditions, daemons, devices, registrat
 from ko_tui.backend.network.nodes.kernel import NodeKernel, check_forwarding, check_kernel
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.backend.network.ports import binding, rows
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE, log_errors, use_real_rules

@@ -15,8 +15,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.origins import origin_of
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.row_owners import find_owner
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.objects import add_ignored_dns, add_ignored_eip, set_flag

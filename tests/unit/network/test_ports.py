@@ -13,9 +13,9 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes import daemons
 from ko_tui.backend.network.ports import binding, interface, migration, rows
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.commands.ko.diagnose.checks import diagnose
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.gateways.routes import LogicalRouter, OwnHopOfRoute
 from ko_tui.backend.network.nodes.kernel import NodeKernel, UnderlayThroughOvn
-from ko_tui.backend.paths.diagnosis.rules import diagnose
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.gateways import NODE, add_source_route, skip_node_policy
@@ -59,14 +59,14 @@ def test_route_to_another_pod_is_named_for_request_and_reply(cluster: ChangedClu
         "Logical_Flow", f"_uuid={flow['_uuid']}", priority=31500, actions=f"reg0 = 10.16.0.13;{rest}"
     )
     assert traced(cluster, "default/server default/dhcp-pod icmp") == (Verdict.DROPPED, "diverted")
-    reply = TraceQuery(("default/dhcp-pod", "default/server", "icmp")).run(cluster.session).trace.return_path
-    assert "10.16.0.13" in reply.why
-    assert [step.key for step in reply.result.diagnosis.next_steps] == ["diverted"]
+    reply = TraceQuery(("default/dhcp-pod", "default/server", "icmp")).run(cluster.session).trace.diagnosis
+    assert "10.16.0.13" in reply.headline
+    assert [step.key for step in reply.next_steps] == ["diverted"]
 
 
 def test_address_in_the_vpc_of_another_nic_needs_a_route(cluster: ChangedCluster) -> None:
     """Source: Kube-OVN issue 4680."""
-    trace = trace_request(cluster.session, parse_line("vpc2/tenant-a default/dhcp-pod icmp")).traced
+    trace = trace_request(cluster.session, parse_line("vpc2/tenant-a default/dhcp-pod icmp")).leg.traced
     model = Model(cluster.session)
     assert diagnose(trace, model).reason_key == "other_vpc"
     second = next(nic for nic in cluster.session.inventory().endpoints if nic.kind == "attachment")

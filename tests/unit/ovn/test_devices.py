@@ -10,6 +10,7 @@ from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.connection.devices import pass_device
 from ko_tui.backend.paths.connection.record import PathRecord
+from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 
 
@@ -40,4 +41,4 @@ def test_only_listed_parts_pass(
     with record.until_end():
         for direction in ("ingress", "egress"):
             pass_device(Stack(Model(None), "a", "", 4), "node/a", "eth0", direction, packet)
-    assert [step.kind for step in record.steps] == ([] if is_read else ["unread"])
+    assert [step.effect for step in record.request] == ([] if is_read else [Effect.NOT_READ])

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.cli.messages import confirm
 from ko_tui.i18n import set_language, tr

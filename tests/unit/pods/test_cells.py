@@ -18,9 +18,9 @@ from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop, NodeDrops
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.screens.pods.groups import MAX_PEEKED, Outline, make_groups
 from tests.integration.screens.conftest import open_demo
 from tests.support.model_session import model

@@ -16,12 +16,12 @@ from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.reach.query import ReachQuery
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.network.policies.unchecked import UncheckedPolicies
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach import all_ports
 from ko_tui.backend.paths.reach.openings import Opening
 from ko_tui.backend.paths.reach.peer_names import PeerNames
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.rule_use import RuleUse, find_rule_use
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.render.reach.open_ports import opening_ports
 from tests.support.changed_model import NO_NODE, changed_model, model_with_early_drop
@@ -185,7 +185,7 @@ def test_the_example_of_a_rule_passes_it(model: Cluster, datapath: str, stage: s
     examples = [(flow, use.example) for flow, use in uses if use.example and not use.is_reply]
     assert examples
     for flow, example in examples:
-        stages = trace_request(model, replace(example, engine="local")).flows.stages
+        stages = trace_request(model, replace(example, engine="local")).leg.flows.stages
         assert (flow.stage, flow.priority) in {(each.stage.name, each.stage.priority) for each in stages}, (
             example.line()
         )

@@ -12,13 +12,13 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.network.gateways import pods as nat_gateway
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.reach import reachability as tracing
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.result import Reach, renamed
 from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace import gateway
 from ko_tui.backend.paths.trace.request import parse_words
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr

@@ -21,10 +21,10 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.when.query import When
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import UsageError
 from tests.support.saved import uncached
 
@@ -50,7 +50,7 @@ def test_a_recorded_connection_is_delivered_by_any_name(demo: Cluster) -> None:
     ):
         report = trace(demo, line, ovs=True)
         assert report.outcome is Outcome.DELIVERED and report.traced.recorded_at and report.openflow.agrees
-        assert {"route", "openflow", "socket"} <= {step.part for step in report.steps}
+        assert {"route", "openflow", "socket"} <= {step.part for step in report.explained.steps}
         assert not report.attempt
 
 
@@ -78,7 +78,9 @@ def test_similar_connections_get_only_the_answer_of_ovn(demo: Cluster) -> None:
         "client svc/web tcp 80 backend=web-1",
     ):
         report = trace(demo, line)
-        assert report.outcome is Outcome.ALLOWED and not report.steps and not report.traced.recorded_at
+        assert (
+            report.outcome is Outcome.ALLOWED and not report.explained.steps and not report.traced.recorded_at
+        )
         with pytest.raises(UsageError):
             trace(demo, line, probe=True)
         with pytest.raises(NoDatapathTrace):
@@ -157,7 +159,9 @@ def test_a_list_that_fails_leaves_a_gap_in_the_path(
 
     demo.forget_inventory()
     monkeypatch.setattr(uncached(demo), "list", fail)
-    assert "No list." in Walk(predicted, predicted.traced.last_address()).run().record.gap.title
+    assert (
+        "No list." in Walk(predicted.leg, predicted.leg.traced.last_address()).run().record.request[-1].text
+    )
 
 
 def test_a_pod_in_another_vpc_does_not_get_the_recording_of_its_address(demo: Cluster) -> None:

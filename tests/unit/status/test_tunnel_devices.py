@@ -22,9 +22,9 @@ from ko_tui.backend.model.facts.tunnel_devices import broken_device, peers_witho
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.request import parse_words
-from ko_tui.backend.paths.trace.whole import trace_request, with_return_path
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_model import model_in_kernel
 from tests.support.folders import FIXTURES
@@ -121,9 +121,9 @@ def test_no_route_to_one_node_in_status_trace_and_reach() -> None:
 def test_only_the_reply_has_no_route(routes: str, works: bool, key: str) -> None:
     session = Worker(routes=routes).session
     request = trace_request(session, parse_words(["default/web-0", "default/client", "icmp"]))
-    result = with_return_path(session, request)
-    assert request.diagnosis.verdict is Verdict.DELIVERED and result.return_path is not None
-    assert (result.works, result.return_path.result.diagnosis.reason_key) == (works, key)
+    result = trace_reply(session, request)
+    assert request.diagnosis.verdict is Verdict.DELIVERED and result.path.reply_leg is not None
+    assert (result.works, result.path.reply_leg.diagnosis.reason_key) == (works, key)
     assert predict_reply_loss(session, PathCapture(request, []), Cancel()) is None  # OVN is not blamed
 
 

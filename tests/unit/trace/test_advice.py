@@ -9,14 +9,14 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.diagnosis.exit_rules import leaves_ovn
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.paths.diagnosis.next_steps import steps_by_flows
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.explain import explain_trace
@@ -47,7 +47,7 @@ def next_steps(plan: TracePlan, flows: ExplainedTrace, facts: Model | None = Non
     return [step.text for step in steps_by_flows(plan.traced(flows), ObjectNames(), facts or Model(None))]
 
 
-def traced(session: Cluster, line: str) -> TraceResult:
+def traced(session: Cluster, line: str) -> Connection:
     return trace_request(session, parse_line(line))
 
 
@@ -85,10 +85,10 @@ def test_where_to_look_now(model: Cluster, line: str, words: list[str]) -> None:
 
 def test_nobody_replies_to_all(model: Cluster) -> None:
     group = traced(model, "default/client 224.0.0.5 udp 99")
-    assert group.explained.arrives and trace_return_path(model, group) is None
+    assert group.explained.arrives and not trace_reply(model, group).path.reply
     request = traced(model, "default/client 255.255.255.255 udp 67")
     assert request.explained.headline == "OVN does not answer DHCP requests of this port."
-    assert request.explained.verdict is Verdict.UNKNOWN and trace_return_path(model, request) is None
+    assert request.explained.verdict is Verdict.UNKNOWN and not trace_reply(model, request).path.reply
 
 
 def test_port_security_names_the_annotation_of_the_nic(model: Cluster) -> None:
@@ -106,7 +106,7 @@ def test_the_node_is_asked_by_what_the_subnet_does(
     model: Cluster, masquerades: bool | None, words: str
 ) -> None:
     result = traced(model, "default/client 8.8.8.8 icmp")
-    steps = next_steps(result.plan, result.flows, with_nat_outgoing(masquerades))
+    steps = next_steps(result.plan, result.leg.flows, with_nat_outgoing(masquerades))
     assert words in steps[0]
 
 
@@ -119,7 +119,7 @@ def test_the_verdict_states_nat_outgoing_if_it_applies(
 ) -> None:
     result = traced(model, "client 8.8.8.8")
     plan = replace(result.plan, source=replace(result.plan.source, kind=kind))
-    packet = plan.traced(result.flows)
+    packet = plan.traced(result.leg.flows)
     without_subnets = leaves_ovn(packet, Model(None))
     assert without_subnets is not None and "nat_outgoing" not in without_subnets.facts
     finding = leaves_ovn(packet, with_nat_outgoing(in_subnet))

@@ -15,9 +15,9 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.names.lookup import find_endpoint, find_source
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError, UsageError
 from tests.support.saved import MODEL_FILE, open_model
 

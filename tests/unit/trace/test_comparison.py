@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare, comparison_rows
 from tests.support.saved import ON_MODEL, open_model

@@ -11,9 +11,9 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from tests.support.folders import FIXTURES
 
@@ -27,7 +27,7 @@ def zones(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def traced(zones: Path, line: str) -> TraceResult:
+def traced(zones: Path, line: str) -> Connection:
     session = open_session(SessionOptions(snapshot=str(zones / "az1-sb.db")))
     result = trace_request(session, parse_line(line))
     session.close()
@@ -37,11 +37,11 @@ def traced(zones: Path, line: str) -> TraceResult:
 def test_the_headline_names_the_zone(zones: Path) -> None:
     result = traced(zones, "client 10.17.0.12 tcp 80")
     assert result.works is None
-    assert "for availability zone az2" in result.whole.headline
+    assert "for availability zone az2" in result.explained.headline
 
 
 def test_a_packet_that_stays_is_delivered(zones: Path) -> None:
-    assert traced(zones, "client 10.16.0.12 tcp 80").whole.verdict == "delivered"
+    assert traced(zones, "client 10.16.0.12 tcp 80").explained.verdict == "delivered"
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_a_packet_that_stays_is_delivered(zones: Path) -> None:
 def test_the_advised_command_traces_the_packet_as_it_left(
     zones: Path, line: str, field: str, verdict: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (note,) = (note for note in traced(zones, line).whole.notes if "CONTEXT" in note)
+    (note,) = (note for note in traced(zones, line).explained.notes if "CONTEXT" in note)
     assert field in note
     main(["--snapshot", str(zones / "az2-sb.db"), *shlex.split(note.partition("CONTEXT")[2]), "--json"])
     assert json.loads(capsys.readouterr().out)["verdict"] == verdict

@@ -11,12 +11,11 @@ import pytest
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from tests.support.changed_model import changed_model
 from tests.support.saved import MODEL_FILE, open_model
@@ -90,8 +89,8 @@ def test_a_pod_whose_gateway_has_changed_cannot_leave_its_subnet() -> None:
         "default/dhcp-pod uses gateway 10.17.0.1, but the gateway of subnet dhcp-net is 10.17.0.254."
     )
     answered = trace_request(session, parse_line("default/client default/dhcp-pod tcp 80"))
-    back = trace_return_path(session, answered)
-    assert back is not None and back.why == caught.value.what, "it cannot reply either"
+    back = trace_reply(session, answered)
+    assert back.diagnosis.deciding.facts["reason"] == caught.value.what, "it cannot reply either"
     found = {
         one.source.key: one for one in reach(session, parse_words(["all", "default/dhcp-pod", "tcp", "80"]))
     }

@@ -10,10 +10,10 @@ from msgspec import structs
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import PODS
+from ko_tui.backend.paths.connection.reply import reply_request
+from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_path
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.return_path import reply_request
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.verdict import Verdict
@@ -92,7 +92,7 @@ def test_the_reply(session: Cluster, capsys: pytest.CaptureFixture[str]) -> None
     assert main([ON_MODEL, "trace", "default/client", "default/server", "tcp", "80", "--reply", "--raw"]) == 0
     assert "tcp.src == 80" in (raw := capsys.readouterr().out) or "tp_src=80" in raw
     there = trace_request(session, parse_line("default/client default/server tcp 80"))
-    back = trace_request(session, reply_request(session, there))
+    back = trace_request(session, reply_request(session, there.leg))
     assert back.explained.verdict is Verdict.DELIVERED
     assert back.explained.trace.outputs == ["client.default"]
 
@@ -101,7 +101,7 @@ def test_the_reply_of_a_hairpin_is_not_made_up(session: Cluster) -> None:
     there = trace_request(session, parse_line("default/client svc/default/hairpin tcp 80"))
     assert there.explained.trace.outputs == ["client.default"]
     with pytest.raises(UsageError, match="returned to its sender"):
-        reply_request(session, there)
+        reply_request(session, there.leg)
 
 
 def test_json_says_what_was_asked_where_and_when(capsys: pytest.CaptureFixture[str]) -> None:

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.paths.connection.preview import adapt_plan, can_adapt, trace_by_flows
+from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.trace.plan import prepare_trace
-from ko_tui.backend.paths.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from tests.support.saved import open_model, uncached
 
 

@@ -5,18 +5,18 @@ from __future__ import annotations
 from functools import cache
 
 import pytest
-from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.rows import WholePath
+from ko_tui.backend.paths.connection.service import show_endpoint
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.service import with_endpoint
-from ko_tui.backend.paths.trace.whole import trace_request, with_return_path
-from ko_tui.backend.paths.trace.whole_path import WholePath
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
-from ko_tui.ovn.explain.model import PathStep, Remark, Weight
+from ko_tui.ovn.explain.model import Basis, Remark, Weight
 from ko_tui.ovn.explain.registers import all_fields
 from ko_tui.ovn.explain.releases import releases
 from ko_tui.ovn.explain.trace.explain import explain_trace
@@ -48,7 +48,7 @@ def model() -> Cluster:
     return open_model()
 
 
-def traced(session: Cluster, line: str) -> TraceResult:
+def traced(session: Cluster, line: str) -> Connection:
     return trace_request(session, parse_line(line))
 
 
@@ -182,30 +182,34 @@ def test_every_bit_has_words_for_both_values() -> None:
 )
 def test_a_usual_path_fits_80x24(model: Cluster, line: str) -> None:
     result = traced(model, line)
-    rows = make_rail(result.whole).rows(Weight.MAJOR)
+    rows = make_rail(result.explained).rows(Weight.MAJOR)
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 
 def test_the_tunnel_is_before_the_egress_pipeline_of_the_receiver(model: Cluster) -> None:
-    rail = make_rail(traced(model, "default/server prod/api tcp 80").whole)
+    rail = make_rail(traced(model, "default/server prod/api tcp 80").explained)
     (index,) = filter(rail.crosses_tunnel, rail.path)
     assert (rail.stages[index].stage.name, rail.stages[index].node) == ("ls_out_pre_acl", "kube-ovn-worker2")
 
 
 def test_a_wrong_route_opens_on_the_routing_stage(model: Cluster) -> None:
-    rail = make_rail(traced(model, "default/web-0 svc/kube-system/kube-dns udp 53").whole)
+    rail = make_rail(traced(model, "default/web-0 svc/kube-system/kube-dns udp 53").explained)
     assert rail.stages[rail.deciding_stage()].stage.name == "lr_in_ip_routing"
 
 
 def test_the_sender_is_the_last_endpoint_of_its_service(model: Cluster) -> None:
     result = traced(model, "default/client svc/web tcp 80")
-    assert [choice.pod for choice in result.choices] == ["default/web-0", "default/web-1", "default/client"]
-    assert result.shown_endpoint(result.choices) is result.choices[0]
+    assert [path.endpoint.pod for path in result.paths] == [
+        "default/web-0",
+        "default/web-1",
+        "default/client",
+    ]
+    assert result.shown == 0
 
 
 def test_a_picked_endpoint_is_reached_through_the_load_balancer(model: Cluster) -> None:
-    result = with_endpoint(model, traced(model, "default/client svc/web tcp 80"), "10.16.0.13:8080")
-    rail = make_rail(result.whole)
+    result = show_endpoint(model, traced(model, "default/client svc/web tcp 80"), "10.16.0.13:8080")
+    rail = make_rail(result.explained)
     assert rail.stages[rail.deciding_stage()].stage.name == "ls_in_lb"
     assert result.explained.trace.outputs == ["web-1.default"]
 
@@ -213,12 +217,12 @@ def test_a_picked_endpoint_is_reached_through_the_load_balancer(model: Cluster) 
 def test_good_news_is_not_a_warning(model: Cluster) -> None:
     explained = traced(model, "default/client svc/web tcp 80").explained
     assert all(isinstance(note, Remark) for note in explained.notes)
-    assert {tone for line in note_lines(explained) for _, tone in line} == {"dim"}
+    assert {tone for line in note_lines(explained, has_all_endpoints=True) for _, tone in line} == {"dim"}
 
 
 def test_a_packet_that_waits_for_arp_is_followed_to_its_end(model: Cluster) -> None:
     result = traced(model, "default/dhcp-pod 8.8.8.8 tcp 80")
-    rail = make_rail(result.whole)
+    rail = make_rail(result.explained)
     last = rail.stages[rail.path[-1]]
     assert (rail.outcome.port, last.packet["ip4.src"]) == ("localnet.ovn-external", "203.0.113.254")
     assert (last.assumed, last.packet["eth.dst"]) == (True, "?")
@@ -247,8 +251,12 @@ def test_an_acl_reads_its_hint_first() -> None:
 
 def test_the_shortest_path_keeps_datapaths_and_acls_and_merges_the_checks(model: Cluster) -> None:
     result = traced(model, "default/server svc/default/web tcp 80")
-    steps = [PathStep("route", "a", ""), PathStep("wire", "", "", "untested"), PathStep("socket", "b", "")]
-    path = WholePath(replace(result, flows=replace(result.flows, steps_after=steps)))
+    steps = [
+        Hop("route", "a", "eth0"),
+        Hop("wire", "", "untested", basis=Basis.ASSUMED),
+        Hop("socket", "b", "80"),
+    ]
+    path = WholePath(result.showing(result.path.followed_by(*steps)))
     rows = path.rows(Weight.CRUCIAL)
     datapaths = [path.stages[row.stage].datapath for row in rows if row.kind == "datapath"]
     assert datapaths == ["ovn-default", "ovn-cluster", "ovn-default"]
@@ -257,7 +265,7 @@ def test_the_shortest_path_keeps_datapaths_and_acls_and_merges_the_checks(model:
 
 
 def test_the_path_continues_with_a_lost_reply_and_opens_on_its_route(model: Cluster) -> None:
-    result = with_return_path(model, traced(model, "default/dhcp-pod default/web-0 tcp 8080"))
+    result = trace_reply(model, traced(model, "default/dhcp-pod default/web-0 tcp 8080"))
     path = WholePath(result)
     rows = path.rows(Weight.CRUCIAL, {path.deciding_stage()})
     stage = path.stages[path.deciding_stage()]
@@ -267,7 +275,7 @@ def test_the_path_continues_with_a_lost_reply_and_opens_on_its_route(model: Clus
 
 
 def test_a_packet_from_outside_has_the_node_of_its_receiver(model: Cluster) -> None:
-    rail = make_rail(traced(model, "203.0.113.1 203.0.113.10 tcp 8080").whole)
+    rail = make_rail(traced(model, "203.0.113.1 203.0.113.10 tcp 8080").explained)
     assert rail.stages[rail.path[-1]].node == "kube-ovn-worker2"
 
 
@@ -283,7 +291,7 @@ def test_a_packet_from_outside_has_the_node_of_its_receiver(model: Cluster) -> N
 def test_every_fold_keeps_both_ends_the_tunnels_and_the_deciding_stage(
     model: Cluster, line: str, least: Weight
 ) -> None:
-    rail = make_rail(traced(model, line).whole)
+    rail = make_rail(traced(model, line).explained)
     rows = rail.rows(least, {rail.deciding_stage()})
     assert (rows[0].kind, rows[-1].kind) == ("sender", "receiver")
     assert RailRow("stage", rail.deciding_stage()) in rows

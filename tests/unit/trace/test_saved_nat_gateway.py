@@ -12,9 +12,9 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import Resource
 from ko_tui.backend.model.names.lookup import NotTraceableError
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_model import changed_model
 from tests.support.saved import uncached

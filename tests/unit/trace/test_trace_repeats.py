@@ -8,14 +8,19 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.paths.connection.explanation import why_not
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.reply import reply_request
+from ko_tui.backend.paths.connection.tracing import (
+    trace_one_path,
+    trace_reply,
+    trace_request,
+    trace_whole_path,
+)
 from ko_tui.backend.paths.diagnosis import node_rules
 from ko_tui.backend.paths.reach.reachability import reach
-from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line, parse_words
-from ko_tui.backend.paths.trace.return_path import reply_request, trace_return_path
-from ko_tui.backend.paths.trace.run import run_trace
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.cli.entry import main
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_model import changed_model, model_in_kernel
@@ -29,7 +34,7 @@ def model() -> Iterator[Cluster]:
     session.close()
 
 
-def traced(session: Cluster, line: str) -> TraceResult:
+def traced(session: Cluster, line: str) -> Connection:
     return trace_request(session, parse_line(line))
 
 
@@ -38,7 +43,7 @@ def test_a_service_with_session_affinity_is_reached(model: Cluster) -> None:
     assert result.explained.verdict is Verdict.DELIVERED
     assert "first packet only selects an endpoint" in result.explained.notes[0]
     assert result.plan.request.line() == "default/client -> svc/default/sticky:80 tcp"
-    assert len(result.explained.endpoints) == 2 and not any(result.explained.endpoints.values())
+    assert len(result.endpoints) == 2 and all(path.responds for path in result.paths)
 
 
 def test_a_switch_in_userspace_loses_the_first_connection() -> None:
@@ -58,7 +63,8 @@ def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     ("allowed", "verdict", "key"),
     [
         ((9, 9), Verdict.DELIVERED, ""),
-        ((2, 3), Verdict.DROPPED, "recirculated"),
+        ((1, 1), Verdict.DROPPED, "recirculated"),
+        ((2, 3), Verdict.PARTLY, "recirculated"),  # the shortest path depends on the version
         ((2, 9), Verdict.UNKNOWN, "perhaps_recirculated"),  # the version of Open vSwitch is not saved
     ],
 )
@@ -75,9 +81,9 @@ def test_a_switch_in_userspace_recirculates_a_packet_a_few_times(
 
 
 def test_a_trace_that_ends_before_any_endpoint_lists_all_of_them(model: Cluster) -> None:
-    explained = traced(model, "default/client svc/default/sticky tcp 80 ttl=1").explained
-    assert not explained.arrives and "TTL expired" in explained.headline
-    assert len(explained.endpoints) == 2 and all("TTL" in why for why in explained.endpoints.values())
+    result = traced(model, "default/client svc/default/sticky tcp 80 ttl=1")
+    assert result.works is False and "TTL expired" in result.headline
+    assert len(result.endpoints) == 2 and all("TTL" in why_not(path) for path in result.paths)
 
 
 def test_affinity_changes_nothing_in_reach(model: Cluster) -> None:
@@ -107,21 +113,21 @@ def test_the_reply_of_a_ping_is_an_echo_reply(
 ) -> None:
     result = traced(model, f"default/client default/server icmp family={family}")
     assert request_type in result.plan.packet.microflow()
-    back = trace_return_path(model, result)
-    assert back is not None and not back.why
-    assert reply_type in back.result.plan.packet.microflow()
-    assert reply_type in prepare_trace(model, reply_request(model, result)).packet.microflow()
+    back = trace_reply(model, result)
+    assert back.works
+    assert reply_type in back.path.reply_leg.plan.packet.microflow()
+    assert reply_type in prepare_trace(model, reply_request(model, result.leg)).packet.microflow()
 
 
 def test_a_reply_that_waits_for_a_next_hop_is_not_lost(model: Cluster) -> None:
     """The router asks for the MAC address of the sender outside first."""
     result = traced(model, "203.0.113.1 203.0.113.10 tcp 8080")
-    assert result.explained.verdict is Verdict.DELIVERED and trace_return_path(model, result) is None
+    assert result.explained.verdict is Verdict.DELIVERED and not trace_reply(model, result).path.reply
 
 
 def test_the_sender_as_its_own_endpoint_is_named(model: Cluster) -> None:
     """A load balancer with several endpoints chose the sender."""
-    result = run_trace(
+    result = trace_one_path(
         model,
         prepare_trace(model, parse_line("kube-system/coredns-7d9c4-abcde svc/kube-system/kube-dns udp 53")),
     )

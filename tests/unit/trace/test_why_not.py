@@ -10,14 +10,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from ko_tui.backend.paths.diagnosis.rules import logical_flows
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.replay import replay_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.verdict import Verdict
@@ -42,7 +40,7 @@ def session() -> Iterator[Cluster]:
     found.close()
 
 
-def traced(session: Cluster, choice: int) -> TraceResult:
+def traced(session: Cluster, choice: int) -> Leg:
     """The result of an ``ovn-trace`` that chose this endpoint of the Service."""
     plan = prepare_trace(session, parse_line("default/server svc/default/web tcp 80"))
     packet = plan.packet
@@ -50,27 +48,25 @@ def traced(session: Cluster, choice: int) -> TraceResult:
         made = simulator.run(
             packet.datapath, packet.microflow(), SimulationOptions(packet.ct, picks=(choice,))
         )
-    return TraceResult.diagnosed(plan, explain_trace(made.trace()), Model(session))
+    return Leg.of(plan, explain_trace(made.trace()), Model(session))
 
 
 def test_the_endpoint_that_was_traced_is_explained(session: Cluster) -> None:
     refused = traced(session, 1)
-    assert refused.explained.verdict is Verdict.DROPPED
+    assert refused.flows.verdict is Verdict.DROPPED
     with replay_trace(session, refused) as replay:
         said = "\n".join(map(plain, why_not_lines(replay.why_not())))
         assert "No rule of NetworkPolicy prod/np1 allows TCP 8080" in said
         assert replay.why_not().drops
     allowed = traced(session, 0)
-    assert allowed.explained.verdict is Verdict.DELIVERED
+    assert allowed.flows.verdict is Verdict.DELIVERED
     with replay_trace(session, allowed) as replay:
         assert [plain(line) for line in why_not_lines(replay.why_not())] == ["No flow drops this packet."]
 
 
 def test_a_drop_that_has_gone_since_is_told(session: Cluster) -> None:
     allowed = traced(session, 0)
-    allowed = replace(
-        allowed, packet_diagnosis=Diagnosis((logical_flows(traced(session, 1).traced, allowed.model),))
-    )
+    allowed = replace(allowed, hops=traced(session, 1).hops)
     with replay_trace(session, allowed) as replay:
         (line,) = why_not_lines(replay.why_not())
     assert plain(line).startswith("The cluster has changed since the trace")
@@ -94,7 +90,7 @@ def test_a_packet_that_no_flow_drops(line: str, headline: str) -> None:
     model = open_model()
     result = trace_request(model, parse_line(line))
     assert result.explained.headline == headline
-    with replay_trace(model, result) as replay:
+    with replay_trace(model, result.leg) as replay:
         assert [plain(each) for each in why_not_lines(replay.why_not())] == ["No flow drops this packet."]
         assert plain(stage_why_not_lines(replay, "ls_out_apply_port_sec")[0]).endswith(headline)
     model.close()

@@ -30,18 +30,18 @@ from ko_tui.backend.model.names.lookup import find_destination, find_source
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.writers.manifests import LEFT_OUT, ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.network.writers.notes import install_notes
-from ko_tui.backend.paths.connection.recorded_failure import recorded_failure
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.round_trip import recorded_failure
+from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.diagnosis.cause import Blocker
 from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.paths.reach.network_state import NetworkState
 from ko_tui.backend.paths.reach.reachability import reach_from
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.trace.default_port import with_default_port
-from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol
@@ -183,16 +183,16 @@ def find_repairs(cluster: Cluster, copy: DatabaseCopy, request: TraceRequest) ->
     )
 
 
-def _without_repair(request: TraceRequest, failure: TraceResult, findings: Sequence[Finding]) -> FixResult:
+def _without_repair(request: TraceRequest, failure: Connection, findings: Sequence[Finding]) -> FixResult:
     """Return the result for a connection that fails outside of OVN."""
-    cause = failure.lost_reply or failure.diagnosis.deciding
+    cause = failure.diagnosis.deciding
     return FixResult(
         request,
         works=failure.works,
         outcome=failure.outcome,
         reason=cause.key,
         cause=cause.title,
-        next_steps=failure.whole.next_steps,
+        next_steps=failure.explained.next_steps,
         ok=failure.works,
         findings=findings,
     )
@@ -368,7 +368,7 @@ def _next_steps(cluster: Cluster, request: TraceRequest) -> Sequence[str]:
         result = trace_whole_path(cluster, make_plan(cluster, request))
     except KoError as error:
         return [error.next_step] if error.next_step else []
-    steps = result.parts[-1].diagnosis.next_steps
+    steps = result.diagnosis.next_steps
     return [step.text for step in steps if step.text and step.key not in ("fix", "why_not")]
 
 

@@ -10,7 +10,8 @@ from ko_tui.backend.commands.follow.kernel_counters import read_now
 from ko_tui.backend.commands.follow.model import cause
 from ko_tui.backend.commands.follow.stacks import Stacks, switch_output
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.ovn.output.conntrack import parse_connections
 from ko_tui.ovn.packet import with_port
 from ko_tui.util.regex import regex
@@ -69,7 +70,7 @@ def check_conntrack_table(stacks: Stacks, node: str) -> Finding | None:
     return None
 
 
-def check_conntrack_zones(stacks: Stacks, node: str, result: TraceResult) -> Finding | None:
+def check_conntrack_zones(stacks: Stacks, node: str, result: Connection) -> Finding | None:
     """Return a finding if a conntrack zone that a traced packet may use is at its limit (ovs-dpctl(8))."""
     cluster = stacks.cluster
 
@@ -100,7 +101,7 @@ def _at_limit(read: Callable[[], list[_Usage]]) -> Iterator[_Usage]:
             return
 
 
-def _is_port_of_other_pod(cluster: Cluster, port: str, result: TraceResult) -> bool:
+def _is_port_of_other_pod(cluster: Cluster, port: str, result: Connection) -> bool:
     is_on_path = port in (result.plan.source.lsp, *result.explained.trace.outputs)
     return not is_on_path and any(endpoint.lsp == port for endpoint in cluster.inventory().endpoints)
 

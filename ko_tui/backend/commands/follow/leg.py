@@ -59,7 +59,7 @@ def _cause_from_trace(leg: Leg, evidence: LossEvidence) -> Finding | None:
         return None
     if not unresolved_next_hop(path.result):
         return predict_drop(evidence.cluster, path, evidence.cancel)
-    gateway = path.arp_node or gateway_node(path.result.traced)
+    gateway = path.arp_node or gateway_node(path.result.leg.traced)
     # Neighbour solicitations of IPv6 are not captured, so their absence means nothing.
     key = "next_hop" if path.arp_node or ":" in path.packet.ip_src else "no_arp"
     return known_cause(evidence.cluster, path, gateway) or cause(key, node=gateway)

@@ -13,7 +13,7 @@ from ko_tui.backend.commands.follow.shared_keys import SHARED_KEYS
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Finding, Severity, unread
 from ko_tui.backend.model.packets.decode import DecodedPacket, IcmpHeader, PacketId
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import Phrase
@@ -118,7 +118,7 @@ class PathCapture(Struct):
     were seen, in order. ``requests`` and ``replies`` have one entry for each point.
     """
 
-    result: TraceResult
+    result: Connection
     points: list[CapturePoint]
     endpoint: str = ""  # of a Service: the address and port that this path leads to
     is_stale_endpoint: bool = False  # only conntrack or session affinity still sends packets there

@@ -38,9 +38,9 @@ from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.chassis import node_names
 from ko_tui.backend.model.finding import Finding, OnText, quiet
 from ko_tui.backend.paths.connection import faults
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_one_path
 from ko_tui.backend.paths.trace.plan import make_plan
-from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
@@ -60,7 +60,7 @@ def require_live_cluster(cluster: Cluster) -> None:
         raise CannotFollowError(tr("A saved cluster has no packets."), tr("Open the live cluster."))
 
 
-def require_sender_in_cluster(result: TraceResult) -> None:
+def require_sender_in_cluster(result: Connection) -> None:
     """Raise CannotFollowError if the source is outside of the cluster, so that no probe can be sent."""
     if not result.plan.source.node:
         raise CannotFollowError(
@@ -74,7 +74,7 @@ def require_sender_in_cluster(result: TraceResult) -> None:
 
 def follow(
     cluster: Cluster,
-    result: TraceResult,
+    result: Connection,
     *,
     probe: bool = False,
     connect: Callable[[], None] | None = None,
@@ -97,9 +97,10 @@ def follow(
     if result.plan.proxied and not result.plan.proxied.is_translated_by(result.plan.client):
         # A node gives the packets other addresses, so they are followed only as far as that node.
         plan = replace(make_plan(cluster, result.plan.request), proxied=None)
-        result = run_trace(cluster, plan, cancel=cancel)
-    if result.balanced:  # with session affinity, the trace is that of a later packet to one endpoint
-        result = replace(result, plan=make_plan(cluster, result.plan.request))
+        result = trace_one_path(cluster, plan, cancel=cancel)
+    if result.leg.balanced:  # with session affinity, the trace is that of a later packet to one endpoint
+        leg = replace(result.leg, plan=make_plan(cluster, result.plan.request))
+        result = result.showing(replace(result.path, legs=(leg,)))
     paths = expected_paths(cluster, result)
     nodes = prepare_nodes(cluster, paths, cancel)
     if finding := _check_source_port(paths[0], nodes, probe):
@@ -162,7 +163,7 @@ def _capture_probe(
     result = paths[0].result
     if unresolved_next_hop(result):  # the first packets only make the gateway resolve it
         CaptureRound(nodes, paths, options, probe_packets=_WARM_UP_PACKETS).run()
-        result = run_trace(nodes.evidence.cluster, result.plan, cancel=nodes.evidence.cancel)
+        result = trace_one_path(nodes.evidence.cluster, result.plan, cancel=nodes.evidence.cancel)
         for path in paths:
             path.result = result
             path.loss = None
@@ -182,11 +183,11 @@ def _capture_traffic(
         rate = capture_round.next_rate
 
 
-def _has_new_endpoints(result: TraceResult, paths: Sequence[PathCapture]) -> bool:
+def _has_new_endpoints(result: Connection, paths: Sequence[PathCapture]) -> bool:
     """Return whether connections that were opened during the capture go to endpoints that were not watched."""
     if result.plan.request.backend:
         return False
-    expected = {*(path.endpoint for path in paths), *result.service_endpoints}
+    expected = {*(path.endpoint for path in paths), *result.leg.service_endpoints}
     return not expected.issuperset(paths[0].endpoint_by_client_port.values())
 
 

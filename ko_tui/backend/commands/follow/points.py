@@ -16,14 +16,14 @@ from ko_tui.backend.model.facts.switch_ports import switch_ports
 from ko_tui.backend.model.packets.targets import find_capture_target
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import gateway_behind, interface_to
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
-from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.verdict import Verdict
 
 
-def expected_paths(cluster: Cluster, result: TraceResult) -> list[PathCapture]:
+def expected_paths(cluster: Cluster, result: Connection) -> list[PathCapture]:
     """Return a path with its first and last point for each endpoint of a Service, or else a single path."""
     paths = _endpoint_paths(cluster, result) or [PathCapture(result, [])]
     for path in paths:
@@ -55,14 +55,14 @@ def nodes_to_watch(cluster: Cluster, paths: Sequence[PathCapture]) -> list[str]:
     return list(dict.fromkeys(filter(None, nodes)))
 
 
-def _endpoint_paths(cluster: Cluster, result: TraceResult) -> list[PathCapture]:
+def _endpoint_paths(cluster: Cluster, result: Connection) -> list[PathCapture]:
     """Return a path for each endpoint that OVN may choose or that an open connection uses, except the sender."""
     plan = result.plan
-    offered = result.service_endpoints
+    offered = result.leg.service_endpoints
     tracked = read_or(None, tracked_endpoints, cluster, plan) or {}  # the capture reports a failure
     in_use = sorted(set(tracked.values()))
-    endpoints = [plan.lb_dst] if plan.request.backend else [*(result.explained.endpoints or offered), *in_use]
-    stale = set(in_use).difference(offered, result.explained.endpoints) if result.explained.stages else set()
+    endpoints = [plan.lb_dst] if plan.request.backend else [*(result.endpoints or offered), *in_use]
+    stale = set(in_use).difference(offered, result.endpoints) if result.explained.stages else set()
     return [
         PathCapture(result, [], endpoint=endpoint, is_stale_endpoint=endpoint in stale)
         for endpoint in dict.fromkeys(endpoints)
@@ -98,7 +98,7 @@ def _service_receiver(cluster: Cluster, path: PathCapture) -> Endpoint | None:
     return None if any(in_networks(address, endpoint.cidr) for endpoint in endpoints) else plan.destination
 
 
-def _traced_receiver(cluster: Cluster, result: TraceResult) -> Endpoint:
+def _traced_receiver(cluster: Cluster, result: Connection) -> Endpoint:
     """Return the endpoint to whose port the trace delivers, or else the destination."""
     ports = {outcome.port for outcome in result.explained.outcomes if outcome.verdict is Verdict.DELIVERED}
     receivers = (
@@ -125,7 +125,7 @@ def _gateway_exit_point(cluster: Cluster, path: PathCapture, receiver: Endpoint)
     """Return the interface by which a VPC's gateway pod sends the packets out; None if it does not."""
     gateway = read_or(None, gateway_behind, cluster, receiver.lsp)  # the trace reports a failure
     target = path.result.explained.last_packet.get(f"ip{path.packet.family}.dst", "")
-    if gateway is None or path.result.continued is not None or target in receiver.ips:
+    if gateway is None or len(path.result.path.legs) > 1 or target in receiver.ips:
         return None
     with path.recording_unread(receiver.key):
         interface = interface_to(cluster, gateway[1], target or path.packet.ip_dst)

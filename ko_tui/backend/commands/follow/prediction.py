@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -11,22 +13,23 @@ from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture, c
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.network.nodes.daemons import Disconnected, Stuck
+from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.connection.reply import walk_reply
+from ko_tui.backend.paths.connection.tracing import trace_one_path
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, SERVICE_SUMMARY
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.hops import PATH_UNREAD
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.backend.paths.trace.plan import make_plan
-from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.run import run_trace
+from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.trace.verdict import main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
 from ko_tui.ovn.verdict import Verdict
 
 FROM_TRACE = "follow.trace"  # the key of a cause that repeats the verdict of the trace
-_OF_KERNEL = "kernel."
 _OFPROTO_SECONDS = 5  # after which ovs-vswitchd counts as unresponsive
 _DOUBTS = (
     BEHIND_NODES,
@@ -48,12 +51,12 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
         return finding
     if _needs_own_trace(path):
         plan = make_plan(cluster, replace(plan.request, backend=path.endpoint))
-        path.result = run_trace(cluster, plan, cancel=cancel)
+        path.result = trace_one_path(cluster, plan, cancel=cancel)
     explained = path.result.explained
     deciding = path.result.diagnosis.of_packet
-    if explained.arrives or explained.verdict is Verdict.REPLIED or _is_only_unchecked(path.result):
+    if explained.arrives or path.result.works or path.result.failed_reply or _is_only_unchecked(path.result):
         return None
-    if deciding.key.startswith(_OF_KERNEL):
+    if _is_by_kernel(path.result):
         return deciding
     if is_of_problem(deciding):
         return replace(
@@ -64,28 +67,34 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
     return Finding(Severity.WARNING, FROM_TRACE, title, next_step=next_step, verdict=explained.verdict)
 
 
-def _is_only_unchecked(result: TraceResult) -> bool:
+def _is_by_kernel(result: Connection) -> bool:
+    hop = result.diagnosis.hop
+    return bool(hop.text) and hop.part != "openflow"
+
+
+def _is_only_unchecked(result: Connection) -> bool:
     """Return whether a trace lacks a verdict for a reason that does not explain a loss."""
     key = result.diagnosis.of_packet.key
-    is_unread = result.diagnosis.is_by_flows or key.startswith(_OF_KERNEL) or key == SERVICE_SUMMARY
+    is_unread = result.diagnosis.is_by_flows or _is_by_kernel(result)
     return key in _DOUBTS or (is_unread and result.explained.verdict is Verdict.UNKNOWN)
 
 
 def predict_reply_loss(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
     """Return why OVN sends the replies elsewhere, for example by a route."""
-    to_one_endpoint = replace(path.result, flows=replace(path.result.flows, endpoints={}))
-    return_path = None
+    traced = Path.of(path.result.leg)
     with path.recording_unread("ovn-trace"):
-        return_path = trace_return_path(cluster, to_one_endpoint, cancel=cancel)
-    if return_path is None or not return_path.why:
+        traced = walk_reply(
+            replace(traced, legs=path.result.path.legs), partial(trace_leg, cluster, cancel=cancel)
+        )
+    if traced.reply_leg is None or not (traced.ends_in_reply and traced.end.is_loss):
         return None
-    if path.result.plan.source.lsp in return_path.result.traced.outputs:  # a node is at fault, not OVN
+    if path.result.plan.source.lsp in traced.reply_leg.traced.outputs:  # a node is at fault, not OVN
         return None
-    outcome = main_outcome(return_path.result.explained.trace)
+    outcome = traced.reply_leg.traced.outcome
     # A flow that drops the replies counts them, and its counter is better evidence than a trace.
     if outcome is None or (outcome.verdict is Verdict.DROPPED and outcome.reason not in NOT_IN_TEXT):
         return None
-    return cause("lost_reply", why=return_path.why)
+    return cause("lost_reply", why=traced.end.statement.facts["reason"])
 
 
 def explain_unexpected_delivery(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
@@ -108,15 +117,15 @@ def explain_unexpected_delivery(cluster: Cluster, path: PathCapture, cancel: Can
 
 def find_openflow_difference(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
     """Return the first difference between the nodes' OpenFlow and the logical trace. Raises ClusterError."""
-    trace = trace_datapath(cluster, path.result, cancel=cancel, seconds=_OFPROTO_SECONDS)
+    trace = trace_datapath(cluster, path.result.leg, cancel=cancel, seconds=_OFPROTO_SECONDS)
     if not trace.findings:
         return None
-    if why := why_outdated(path.result, trace):
+    if why := why_outdated(path.result.leg, trace):
         raise NoDatapathTrace(why, "")
     return replace(trace.findings[0], title=trace.findings[0].evidence, evidence="")
 
 
-def unresolved_next_hop(result: TraceResult) -> str:
+def unresolved_next_hop(result: Connection) -> str:
     """Return the next hop whose MAC address a gateway has yet to resolve; "" if there is none."""
     outcome = main_outcome(result.explained.trace)
     if outcome is None or result.explained.verdict is not Verdict.CONTROLLER:
@@ -142,5 +151,7 @@ def _needs_own_trace(path: PathCapture) -> bool:
     """Return whether the trace does not show what happens to packets to the path's endpoint."""
     explained = path.result.explained
     is_for_other = path.result.plan.lb_dst != path.endpoint or explained.verdict is Verdict.PARTLY
-    is_known_to_work = path.endpoint in explained.endpoints and not explained.endpoints[path.endpoint]
+    is_known_to_work = (
+        path.endpoint in path.result.endpoints and path.result.endpoints[path.endpoint].responds
+    )
     return bool(path.endpoint) and is_for_other and not is_known_to_work

@@ -31,13 +31,15 @@ from ko_tui.backend.commands.query import (
 from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.finding import Finding, Severity, unread
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_whole_path, untraced
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.verdict import Verdict
 
 _MAX_SECONDS = 300
 
@@ -136,7 +138,7 @@ def follow_result(paths: Sequence[PathCapture]) -> FollowResult:
 
 
 @question()
-def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> TraceResult:
+def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> Connection:
     """Return the trace of the packets to follow. If they cannot be traced, it has no stages."""
     try:
         plan = prepare_trace(cluster, request, cancel)
@@ -145,7 +147,7 @@ def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> 
     try:
         return trace_whole_path(cluster, plan, cancel=cancel)
     except ClusterError as error:
-        return TraceResult.untraced(cluster, plan, error.what)
+        return untraced(cluster, plan, verdict_finding("no_outcome", Verdict.UNKNOWN, error.what))
 
 
 def outcome_of(paths: Sequence[PathCapture]) -> Outcome:

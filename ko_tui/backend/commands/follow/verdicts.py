@@ -31,7 +31,7 @@ def fault_in(stacks: Stacks, name: str, step: Step, stack: Stack | None = None) 
         try:
             step(kernel_of(stack or stacks[name], name, PathRecord()))
         except PathEnds as end:
-            fault = end.finding
+            fault = end.hop.finding if end.hop else None
             # For a trace, a failed neighbour entry may be old. Here packets have just been lost.
             if fault and (fault.verdict is not Verdict.UNKNOWN or fault.key == faults.SILENT_HOP.key):
                 return replace(fault, verdict=None)

@@ -17,14 +17,16 @@ from ko_tui.backend.commands.trace.name_lookup import lookup_request
 from ko_tui.backend.commands.trace.probe import with_counted_probe
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.paths.connection.verdict import MAX_ENDPOINTS, can_read_path, with_reply_and_kernels
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.connection.host_reads import MAX_ENDPOINTS, can_read_path
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.round_trip import read_whole_path
+from ko_tui.backend.paths.connection.service import show_endpoint
+from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_path
+from ko_tui.backend.paths.hops import PATH_UNREAD
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.recorded import connection_key
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.service import with_endpoint
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
@@ -82,14 +84,16 @@ def _record(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> tuple[Re
     traced = trace_request(cluster, replace(request, engine="local"), cancel=cancel)
     result = _read_path(cluster, traced, cancel)
     if traced.works is False:  # otherwise each endpoint has been read
-        for choice in traced.choices[:MAX_ENDPOINTS]:
-            _read_path(cluster, with_endpoint(cluster, traced, choice.address, cancel=cancel), cancel)
+        for endpoint in list(traced.endpoints)[:MAX_ENDPOINTS]:
+            _read_path(cluster, show_endpoint(cluster, traced, endpoint, cancel=cancel), cancel)
     gap = result.diagnosis.find({PATH_UNREAD}) if result.works is None else None
     unread = gap.title if gap and "place" in gap.facts else ""
-    return RecordedConnection(connection_key(traced.plan), at, result.works), unread
+    return RecordedConnection(
+        connection_key(traced.plan), at, result.works, has_gap=result.works is None
+    ), unread
 
 
-def _read_path(cluster: Cluster, traced: TraceResult, cancel: Cancel) -> TraceResult:
-    result = with_reply_and_kernels(cluster, traced, cancel)
-    read_or(None, trace_datapath, cluster, result, cancel=cancel)
+def _read_path(cluster: Cluster, traced: Connection, cancel: Cancel) -> Connection:
+    result = read_whole_path(cluster, traced, cancel)
+    read_or(None, trace_datapath, cluster, result.leg, cancel=cancel)
     return result

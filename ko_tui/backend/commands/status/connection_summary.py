@@ -7,9 +7,8 @@ from msgspec import Struct
 from ko_tui.backend.commands.status.connections import FailedPodConnection, Target
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
-from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
-from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, tr
@@ -66,14 +65,14 @@ class ConnectionSummary(Struct, frozen=True):
         )
 
 
-def summarize_connection(request: TraceRequest, result: TraceResult | KoError) -> ConnectionSummary:
+def summarize_connection(request: TraceRequest, result: Connection | KoError) -> ConnectionSummary:
     """Return the summary of a trace, or of the error that prevented it."""
     if isinstance(result, KoError):
         is_loss = isinstance(result, VERDICT_ERRORS) and not result.may_arrive
         outcome = Outcome.FAILS if is_loss else Outcome.NOT_CHECKED
         return ConnectionSummary(request, outcome, result.reason, result.what)
-    diagnosis = result.parts[-1].diagnosis
-    verdict = result.lost_reply or diagnosis.of_packet
+    diagnosis = result.diagnosis
+    verdict = diagnosis.of_packet
     return ConnectionSummary(
         request,
         result.outcome,
@@ -86,13 +85,16 @@ def summarize_connection(request: TraceRequest, result: TraceResult | KoError) -
     )
 
 
-def _describe(result: TraceResult, verdict: Finding) -> str:
+def _describe(result: Connection, verdict: Finding) -> str:
     """Return the verdict and its cause. For a Service, these are about one endpoint that fails."""
-    diagnosis = result.parts[-1].diagnosis
-    is_specific = result.lost_reply or diagnosis.deciding.key == SERVICE_SUMMARY
-    title = verdict.title if is_specific and verdict.verdict is not Verdict.DELIVERED else diagnosis.headline
+    diagnosis = result.diagnosis
+    title = (
+        verdict.title
+        if diagnosis.summary and verdict.verdict is not Verdict.DELIVERED
+        else diagnosis.headline
+    )
     cause = diagnosis.causes[0] if diagnosis.causes else None
-    if cause is None or (result.works is None and not diagnosis.find({SERVICE_SUMMARY})):
+    if cause is None or (result.works is None and not diagnosis.summary):
         return title
     if result.outcome is Outcome.BLOCKED:
         return join(" ", (result.headline, cause.title))

@@ -10,8 +10,10 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import Crash, run_check
+from ko_tui.backend.model.current import using_model
 from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.findings import unread_finding
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.session_state import TracedExplanations, state_since_refresh
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.pinger import PingerProblem
@@ -50,21 +52,24 @@ def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: C
 
 def _trace(cluster: Cluster, key: str, connection: Sequence[str]) -> Finding:
     """Return the verdict on a connection, apart from the pingers. Raises only when cancelled."""
-    from ko_tui.backend.paths.connection.verdict import (  # loads many parsers
-        loss_between_nodes,
-        trace_without_pingers,
-    )
+    from ko_tui.backend.paths.connection.host_reads import loss_between_nodes  # loads many parsers
+    from ko_tui.backend.paths.connection.round_trip import complete_connection
+    from ko_tui.backend.paths.connection.tracing import trace_whole_path
 
+    model = Model(cluster, is_narrow=True)
+    model.uses_pingers = False
+    cancel = current_cancel()
     try:
-        result = trace_without_pingers(
-            cluster, prepare_trace(cluster, parse_words(connection), current_cancel())
-        )
+        plan = prepare_trace(cluster, parse_words(connection), cancel)
+        with using_model(model):
+            result = complete_connection(
+                cluster, trace_whole_path(cluster, plan, cancel=cancel), cancel=cancel
+            )
         if note := loss_between_nodes(key, result):
             return note
     except KoError as error:
         return unread_finding(UnreadError.of(error, N_("The path")))
-    reply = result.return_path
-    return (reply.result if reply and reply.why else result).diagnosis.deciding
+    return result.diagnosis.deciding
 
 
 def _with_trace(loss: Finding, verdict: Finding) -> Finding:

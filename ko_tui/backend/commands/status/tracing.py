@@ -38,7 +38,8 @@ from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_addresses, known_backends
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, UNCONFIRMED
+from ko_tui.backend.paths.diagnosis.model import UNCONFIRMED
+from ko_tui.backend.paths.hops import PATH_UNREAD
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.tracer import TargetPort

@@ -14,10 +14,11 @@ from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
-from ko_tui.backend.paths.trace.connection_check import went_to
-from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.backend.paths.trace.recorded import as_recorded, unless_outdated
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.explain.model import Basis
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.escaping import utc_time
 
@@ -29,19 +30,19 @@ class Captured(NamedTuple):
     loss: Finding | None
 
 
-def with_counts(result: TraceResult, paths: Sequence[PathCapture]) -> TraceResult:
+def with_counts(result: Connection, paths: Sequence[PathCapture]) -> Connection:
     """Return a trace with the counts of the path that loses packets, or else of the endpoint that it shows."""
-    path = min(paths, key=lambda path: (not (path.loss or path.refused), not went_to(result, path.endpoint)))
+    path = min(
+        paths, key=lambda path: (not (path.loss or path.refused), not result.leg.went_to(path.endpoint))
+    )
     return replace(result, counts=point_counts(path))
 
 
-def captured(
-    result: TraceResult, paths: Sequence[PathCapture], *, has_failed: bool | None = None
-) -> Captured:
+def captured(result: Connection, paths: Sequence[PathCapture], *, has_failed: bool | None = None) -> Captured:
     """Return what finished captures show. ``has_failed`` is the result of a probe that has sent the packets."""
     followed = follow_result(paths)
     loss = observed_loss(paths, has_failed=followed.ok is False if has_failed is None else has_failed)
-    at = utc_time(cluster_now(result.model.cluster))
+    at = utc_time(cluster_now(result.leg.model.cluster))
     record = RecordedCapture(at, tuple(with_counts(result, paths).counts), path_works=result.works)
     if loss:
         is_outside = loss.facts["last_seen"]["kind"] == "outside"
@@ -61,28 +62,31 @@ def replayed_capture(record: RecordedCapture) -> Captured:
     return Captured(record, loss if record.loss else None)
 
 
-def with_recorded_capture(result: TraceResult, record: RecordedCapture) -> TraceResult:
+def with_recorded_capture(result: Connection, record: RecordedCapture) -> Connection:
     """Return :func:`with_captures` for those of a snapshot."""
     replayed = with_captures(as_recorded(result, record.at), replayed_capture(record))
     return unless_outdated(result, replayed, record.path_works, record.is_delivered)
 
 
-def with_captures(result: TraceResult, capture: Captured) -> TraceResult:
+def with_captures(result: Connection, capture: Captured) -> Connection:
     """Return a trace with the counts of finished captures, and with their verdict where they show more."""
     record, loss = capture
-    result = replace(
-        result,
-        packet_diagnosis=result.packet_diagnosis.without_notes({"follow"}),
+    notes = (warning_note("follow", note) for note in record.notes)
+    attempts = result.attempts
+    if loss:
+        attempts += (Hop.of("capture", record.place, loss, basis=Basis.OBSERVED),)
+    elif record.is_delivered and result.works is not False:  # older connections may outlast a fault
+        finding = verdict_finding("delivered", Verdict.DELIVERED, tr("Packets and replies arrive."))
+        attempts = (
+            *(hop for hop in attempts if hop.passes),
+            Hop.of("capture", "", finding, basis=Basis.OBSERVED),
+        )
+    return replace(
+        result.noting(*notes, replacing={"follow"}),
+        attempts=attempts,
         counts=record.points,
         packets=replace(result.packets, capture=record),
     )
-    if loss:
-        return result if result.works is False else result.decided_by(loss)
-    if record.is_delivered and result.works is not False:  # older connections may outlast a fault
-        result = result.decided_by(
-            verdict_finding("delivered", Verdict.DELIVERED, tr("Packets and replies arrive."))
-        )
-    return result.with_later_notes(*(warning_note("follow", note) for note in record.notes))
 
 
 def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding | None:

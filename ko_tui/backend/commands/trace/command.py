@@ -29,9 +29,11 @@ from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS, complete_connection
-from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, UNCONFIRMED, NextStep
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.connection.tracing import trace_whole_path, trace_whole_reply, untraced
+from ko_tui.backend.paths.hops import Hop, obstacle
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan, prepare_trace
@@ -40,10 +42,6 @@ from ko_tui.backend.paths.trace.sender_port import (
     NoSenderPortError,
 )
 from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
-from ko_tui.backend.paths.trace.whole import (
-    trace_whole_path,
-    trace_whole_reply,
-)
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
@@ -62,7 +60,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         return _plan_report(cluster, plan)
     note_ping(cluster, plan.request, plan.destination, frontend)
     if query.is_round_trip and cluster.live and not query.ovn_only:
-        from ko_tui.backend.paths.connection.verdict import prefetch_connections  # loads while OVN is read
+        from ko_tui.backend.paths.connection.host_reads import prefetch_connections  # loads while OVN is read
 
         prefetch_connections(cluster, [plan, *lookup_plans(cluster, plan)])
     try:
@@ -98,28 +96,14 @@ def _without_plan(
 
 
 def with_round_trip(
-    cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend, *, ovn_only: bool = False
-) -> TraceResult:
+    cluster: Cluster, result: Connection, cancel: Cancel, frontend: Frontend, *, ovn_only: bool = False
+) -> Connection:
     """Return a trace with the rest of its connection, and with the DNS lookup of a host name."""
     complete = partial(complete_connection, cluster, cancel=cancel, ovn_only=ovn_only)
     result = complete_with_lookup(cluster, result, complete, frontend)
-    return _with_probe_offer(result) if cluster.live and cluster.options.mode != STRICT else result
-
-
-def _with_probe_offer(result: TraceResult) -> TraceResult:
     client = result.plan.client
-    if result.works is not None or not result.plan.can_be_probed or client.vm or not client.node:
-        return result
-    diagnosis = result.parts[-1].diagnosis
-    steps = (NextStep(OFFER_PROBE, tr("Try it for real with --probe.")), *diagnosis.next_steps)
-    offering = replace(
-        result.parts[-1], packet_diagnosis=replace(diagnosis, next_steps=steps), return_path=None
-    )
-    return (
-        replace(result, continued=replace(result.continued, result=offering))
-        if result.continued
-        else offering
-    )
+    can_probe = cluster.live and cluster.options.mode != STRICT and result.plan.can_be_probed
+    return replace(result, offers_probe=bool(can_probe and client.node and not client.vm))
 
 
 def _unsent(error: KoError) -> UnsentReport:
@@ -140,12 +124,12 @@ def _plan_report(cluster: Cluster, plan: TracePlan) -> PlanReport:
     return PlanReport(plan.request.line(), command, plan, ok=True)
 
 
-def _compare(cluster: Cluster, first: TraceResult, other_packet: str, cancel: Cancel) -> ComparisonReport:
+def _compare(cluster: Cluster, first: Connection, other_packet: str, cancel: Cancel) -> ComparisonReport:
     from ko_tui.ovn.explain.trace.comparison import compare  # only --compare needs it
 
     request = parse_other(other_packet, first.plan.request)
     second = trace_whole_path(cluster, make_plan(cluster, request), cancel=cancel)
-    comparison = compare(first.whole, second.whole)
+    comparison = compare(first.explained, second.explained)
     return ComparisonReport(
         a=first.plan.request.line(),
         b=request.line(),
@@ -159,38 +143,38 @@ def _compare(cluster: Cluster, first: TraceResult, other_packet: str, cancel: Ca
 
 
 def _with_options(
-    query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend
-) -> TraceResult:
+    query: TraceOptions, cluster: Cluster, result: Connection, cancel: Cancel, frontend: Frontend
+) -> Connection:
     """Return the trace with the rest of its connection, and with what the options add."""
     if query.is_round_trip:
         result = with_round_trip(cluster, result, cancel, frontend, ovn_only=query.ovn_only)
     if query.reply:
         result = trace_whole_reply(cluster, result, cancel=cancel)
     if query.verbose:
-        for part in result.parts:
+        for part in result.path.legs:
             _name_objects(cluster, part, cancel, frontend)
     if query.ovs:
         from ko_tui.backend.paths.trace.outdated import trace_requested_datapath  # loads many parsers
 
-        result = with_openflow(result, trace_requested_datapath(cluster, result, cancel))
+        result = add_openflow(result, trace_requested_datapath(cluster, result.leg, cancel))
     return _probed(cluster, result, cancel, frontend) if query.probe else result
 
 
-def _probed(cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend) -> TraceResult:
+def _probed(cluster: Cluster, result: Connection, cancel: Cancel, frontend: Frontend) -> Connection:
     from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
 
     with frontend.interruptible(tr("stopping")):
-        return with_probe(cluster, result, cancel, lambda failed: frontend.note(failed.whole.headline))
+        return with_probe(cluster, result, cancel, lambda failed: frontend.note(failed.explained.headline))
 
 
-def _untraced(cluster: Cluster, request: TraceRequest, error: NoDestinationMacError) -> TraceResult:
+def _untraced(cluster: Cluster, request: TraceRequest, error: NoDestinationMacError) -> Connection:
     """Return a result without stages, since a probe needs no MAC address."""
     plan = make_plan(cluster, replace(request, dst_mac=UNKNOWN_MAC))
     plan = replace(plan, request=replace(plan.request, dst_mac=""))
-    return TraceResult.untraced(cluster, plan, error.what).decided_by(_unsent(error).findings[0])
+    return untraced(cluster, plan, _unsent(error).findings[0])
 
 
-def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel, frontend: Frontend) -> None:
+def _name_objects(cluster: Cluster, part: Leg, cancel: Cancel, frontend: Frontend) -> None:
     """Set the object behind the flow of each stage."""
     stages = part.flows.stages
     cookies = [stage.stage.uuid for stage in stages if stage.stage.uuid]
@@ -204,35 +188,29 @@ def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel, frontend:
             stage.objects = [objects[stage.stage.uuid]]
 
 
-def with_openflow(result: TraceResult, datapath: DatapathTrace) -> TraceResult:
-    """Return a trace with that of the nodes' OpenFlow. Where they differ, the nodes decide the verdict."""
-    diagnosis = result.packet_diagnosis
-    is_decided = result.attempt or (result.works is False and not diagnosis.is_by_flows)
-    if datapath.findings and not (is_decided or diagnosis.find({NODE_DIFFERS, UNCONFIRMED})):
-        last = datapath.passes[-1]
-        verdict = Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN
-        diagnosis = diagnosis.preceded_by(
-            verdict_finding(
-                NODE_DIFFERS,
-                verdict,
-                tr(
-                    "Node {node} does not follow the logical flows: {ends}.",
-                    node=last.node,
-                    ends=last.end_text,
-                ),
-            )
-        )
-    return replace(result, datapath=datapath, packet_diagnosis=diagnosis)
+def add_openflow(result: Connection, datapath: DatapathTrace) -> Connection:
+    """Return a connection with the OpenFlow trace of its request, and with a hop where a node differs."""
+    result = replace(result, datapath=datapath)
+    end = obstacle(result.path.request)
+    if not datapath.findings or (end and (end.doubt or (end.is_loss and end.part != "table"))):
+        return result
+    last = datapath.passes[-1]
+    title = tr("Node {node} does not follow the logical flows: {ends}.", node=last.node, ends=last.end_text)
+    finding = verdict_finding(
+        NODE_DIFFERS, Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN, title
+    )
+    if end and end.is_loss:
+        result = result.doubting_tables(finding)
+    return result.showing(result.path.followed_by(Hop.of("openflow", f"node/{last.node}", finding)))
 
 
-def _report(query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceReport:
+def _report(query: TraceOptions, cluster: Cluster, result: Connection, cancel: Cancel) -> TraceReport:
     """Return the report of a trace, with ``--why-not``."""
     report = trace_report(result, cluster.info, time.time())
     if not query.why_not or query.raw:
         return report
     from ko_tui.backend.paths.trace.replay import replay_trace  # only --why-not needs the comparison of flows
 
-    path = result.return_path
-    lost = (path.result if path is not None and path.why else result).parts[-1]
+    lost = result.failed_reply or result.path.legs[-1]
     with replay_trace(cluster, lost, cancel=cancel) as replay:
         return replace(report, why_not=replay.why_not())

@@ -11,17 +11,20 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, NextStep
-from ko_tui.backend.paths.trace.crashed_checks import trace_check
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.connection.crashed_checks import trace_check
+from ko_tui.backend.paths.connection.judge import worst_path
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_whole_path
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.plan import make_plan, preview_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import PathStep
+from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.verdict import Verdict
 
@@ -29,66 +32,63 @@ DNS_LOOKUP = "dns_lookup"
 
 
 def complete_with_lookup(
-    cluster: Cluster, result: TraceResult, complete: Callable[[TraceResult], TraceResult], frontend: Frontend
-) -> TraceResult:
+    cluster: Cluster, result: Connection, complete: Callable[[Connection], Connection], frontend: Frontend
+) -> Connection:
     """Return ``complete(result)`` with its DNS lookup. On a live cluster, their execs run at the same time."""
 
-    def trace_lookup() -> TraceResult | None:
+    def trace_lookup() -> Connection | None:
         return read_or(None, _trace_lookup, cluster, result.plan.client, complete)
 
     is_expected = result.plan.request.hostname and result.works and cluster.runner.reads_selectively
     lookup = cluster.pool.submit(trace_lookup).result if is_expected else trace_lookup
-    return with_name_lookup(cluster, complete(result), lookup, frontend)
+    return add_name_lookup(cluster, complete(result), lookup, frontend)
 
 
 @trace_check
-def with_name_lookup(
-    cluster: Cluster, result: TraceResult, trace_lookup: Callable[[], TraceResult | None], frontend: Frontend
-) -> TraceResult:
-    """Return the trace of a working connection to a host name, with a warning if the client cannot reach DNS."""
+def add_name_lookup(
+    cluster: Cluster, result: Connection, trace_lookup: Callable[[], Connection | None], frontend: Frontend
+) -> Connection:
+    """Return a working connection to a host name with the hop of its DNS lookup."""
     if not result.plan.request.hostname or not result.works:
         return result
-    client = result.plan.client
+    client = result.plan.client.display_key
     lookup = trace_lookup()
-    if result.flows.steps and (lookup is None or lookup.works is None):
-        return _without_lookup(result)
-    if lookup is None or lookup.works is None or lookup.whole.verdict is Verdict.LEFT:
+    if lookup and lookup.works is False:
+        return result.depending_on(_failed_lookup(client, lookup))
+    if lookup and worst_path(lookup).responds and lookup.works:
+        basis = Basis.READ if lookup.outcome is Outcome.DELIVERED else Basis.ASSUMED
+        return result.depending_on(
+            Hop("dns", client, f"{lookup.plan.dialled}: {tr('reachable')}", basis=basis)
+        )
+    is_beyond_cluster = lookup.works if lookup else lookup_request(result.plan.client) is None
+    if is_beyond_cluster or not result.explained.steps:
         frontend.note(tr(DNS_NOT_CHECKED))
-        return replace(result, is_end_to_end=False)
-    server = lookup.plan.request.destination
-    text = f"{lookup.plan.dialled}: {tr('reachable') if lookup.works else lookup.whole.headline}"
-    step = PathStep("dns", client.key, text, "plain" if lookup.works else "drop")
-    result = _with_step(result, step)
-    if lookup.works:
-        return replace(result, is_end_to_end=result.is_end_to_end and lookup.is_end_to_end)
-    title = tr("The address is reachable, but {pod} cannot reach DNS.", pod=client.key)
-    is_partial = lookup.whole.verdict is Verdict.PARTLY
-    if is_partial:
-        title = tr("The address is reachable, but {pod} reaches only some DNS servers.", pod=client.key)
-    command = cluster.options.command_line("trace", client.key, server, "udp", "53")
-    advice = tr("Trace the lookup: {command}", command=command)
-    if result.return_path is not None:
-        result = replace(result, return_path=replace(result.return_path, next_steps=()))
-    diagnosis = replace(result.packet_diagnosis, next_steps=(NextStep(DNS_LOOKUP, advice),))
-    finding = verdict_finding(DNS_LOOKUP, Verdict.PARTLY, title, advice, misses_some_servers=is_partial)
-    return replace(result, packet_diagnosis=diagnosis, is_end_to_end=False).with_verdict(finding)
-
-
-def _with_step(result: TraceResult, step: PathStep) -> TraceResult:
-    return replace(result, flows=replace(result.flows, steps_before=[step, *result.flows.steps_before]))
-
-
-def _without_lookup(result: TraceResult) -> TraceResult:
-    """Return a working connection as not checked, because its lookup is."""
-    step = PathStep("dns", result.plan.client.key, tr("not read up to the name server"), "unread")
+        return result.depending_on(Hop("dns", client, basis=Basis.ASSUMED))
     title = tr("The DNS lookup was not read to its end. The address is reachable.")
-    finding = verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title)
-    return replace(_with_step(result, step), is_end_to_end=False).with_verdict(finding)
+    text = lookup.diagnosis.headline if lookup else tr("not read up to the name server")
+    return result.depending_on(
+        Hop.unread("dns", client, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title), text)
+    )
+
+
+def _failed_lookup(client: str, lookup: Connection) -> Hop:
+    title = tr("The address is reachable, but {pod} cannot reach DNS.", pod=client)
+    is_partial = lookup.diagnosis.verdict is Verdict.PARTLY
+    if is_partial:
+        title = tr("The address is reachable, but {pod} reaches only some DNS servers.", pod=client)
+    command = lookup.leg.model.cluster.options.command_line(
+        "trace", client, lookup.plan.request.destination, "udp", "53"
+    )
+    finding = verdict_finding(
+        DNS_LOOKUP, Verdict.PARTLY, title, tr("Trace the lookup: {command}", command=command)
+    )
+    hop = Hop.of("dns", client, finding, f"{lookup.plan.dialled}: {lookup.diagnosis.headline}")
+    return hop if is_partial else replace(hop, effect=Effect.STOPS)
 
 
 def _trace_lookup(
-    cluster: Cluster, client: Endpoint, complete: Callable[[TraceResult], TraceResult]
-) -> TraceResult | None:
+    cluster: Cluster, client: Endpoint, complete: Callable[[Connection], Connection]
+) -> Connection | None:
     """Return the trace to the first name server of a pod; None if it has those of its node. Raises KoError."""
     request = lookup_request(client)
     return complete(trace_whole_path(cluster, make_plan(cluster, request))) if request else None

@@ -19,7 +19,7 @@ from ko_tui.backend.commands.trace.options import TraceOptions
 from ko_tui.backend.commands.trace.reporting import explained_fields
 from ko_tui.backend.commands.trace.reports import FlowsReport, SimulatorOutput
 from ko_tui.backend.model.flows.owners import NorthboundRows
-from ko_tui.backend.paths.diagnosis.model import note_text
+from ko_tui.backend.paths.diagnosis.wording import note_text
 from ko_tui.backend.paths.trace.local import simulation_notes
 from ko_tui.backend.paths.trace.replay import Replay
 from ko_tui.errors import KoError, UsageError, reason_of

@@ -21,22 +21,19 @@ from ko_tui.backend.commands.trace.captures import (
 )
 from ko_tui.backend.commands.trace.probe_sources import LiveProbe, ProbeSource
 from ko_tui.backend.model.facts.iptables import read_iptables
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.finding import Finding, quiet
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.connection.hosts import stack_of
-from ko_tui.backend.paths.diagnosis.model import OFFER_PROBE, UNCONFIRMED
-from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.backend.paths.trace.real_packets import Attempt
-from ko_tui.backend.paths.trace.recorded import (
-    as_recorded,
-    packets_not_recorded,
-    recorded_packets,
-    unless_outdated,
-)
+from ko_tui.backend.paths.connection.judge import deciding_hop
+from ko_tui.backend.paths.connection.model import Attempt, Connection
+from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
+from ko_tui.backend.paths.hops import Hop
+from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, join, tr
-from ko_tui.ovn.explain.model import PathStep, StepKind
+from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
@@ -46,16 +43,14 @@ _PROXY_ACCEPTED = N_("A proxy, such as a sidecar, accepted the probe. Its own co
 _RAN_AS_ROOT = N_("The probe ran as root, but rules in the source depend on the user.")
 _NOT_CAPTURED = N_("The packets could not be captured: {why}")
 _ON_OWNER = regex(r"-m (owner|cgroup)|\b(skuid|skgid|cgroupv2|uidrange)\b")
-OnFailure = Callable[[TraceResult], None]
+OnFailure = Callable[[Connection], None]
 """Gets the result of a failed attempt, before that is repeated under captures."""
-_KINDS: dict[Verdict | None, StepKind] = {Verdict.DELIVERED: "plain", Verdict.DROPPED: "drop"}
 
 
-def with_probe(cluster: Cluster, result: TraceResult, cancel: Cancel, on_failure: OnFailure) -> TraceResult:
+def with_probe(cluster: Cluster, result: Connection, cancel: Cancel, on_failure: OnFailure) -> Connection:
     """Return the trace of a whole connection with the verdict of real attempts. Raises UsageError."""
     plan = result.plan
-    advice = tuple(step for step in result.packet_diagnosis.next_steps if step.key != OFFER_PROBE)
-    result = replace(result, packet_diagnosis=replace(result.packet_diagnosis, next_steps=advice))
+    result = replace(result, offers_probe=False)
     if cluster.is_past:
         raise UsageError(tr("A probe cannot run in the past."), tr("Omit --at."))
     if not plan.can_be_probed:
@@ -70,10 +65,10 @@ def with_probe(cluster: Cluster, result: TraceResult, cancel: Cancel, on_failure
     except KoError as failure:
         error = UnreadError.of(failure, N_("probe"))
         title = tr("The probe did not run. {why}", why=error.what)
-        return _unless_lost(result, verdict_finding("probe.not_run", Verdict.UNKNOWN, title, error.advice))
+        return result.noting(warning_note("probe.not_run", join(" ", filter(None, (title, error.advice)))))
 
 
-def with_counted_probe(cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceResult:
+def with_counted_probe(cluster: Cluster, result: Connection, cancel: Cancel) -> Connection:
     """Return :func:`with_probe` with the counts of its packets, even if the verdict needs none."""
     probed = with_probe(cluster, result, cancel, quiet)
     if probed.packets.probe is None or probed.packets.capture:
@@ -84,7 +79,7 @@ def with_counted_probe(cluster: Cluster, result: TraceResult, cancel: Cancel) ->
         capture = captured(result, source.follow(result, count))
     except KoError as failure:
         why = UnreadError.of(failure, N_("probe")).what
-        return probed.with_later_notes(warning_note("probe.not_counted", tr(_NOT_CAPTURED, why=why)))
+        return probed.noting(warning_note("probe.not_counted", tr(_NOT_CAPTURED, why=why)))
     return with_captures(probed, capture)
 
 
@@ -92,7 +87,7 @@ def _repeat_count(first_count: int) -> int:
     return min(max(ENOUGH + 2, 2 * first_count), MAX_COUNT)
 
 
-def _replayed(result: TraceResult, packets: RecordedPackets) -> TraceResult:
+def _replayed(result: Connection, packets: RecordedPackets) -> Connection:
     """Return a trace with what a snapshot has tried and counted for it. Raises UsageError if it has neither."""
     probe = packets.probe
     capture = packets.capture
@@ -109,62 +104,54 @@ def _replayed(result: TraceResult, packets: RecordedPackets) -> TraceResult:
     return replace(result, counts=capture.points)
 
 
-def _probed(result: TraceResult, source: ProbeSource, on_failure: OnFailure) -> TraceResult:
+def _probed(result: Connection, source: ProbeSource, on_failure: OnFailure) -> Connection:
     lookup = source.look_up() if result.plan.request.hostname else None
     probed = _Probe(result, source, on_failure).run()
     record = replace(source.record, has_failed=probed.works is False, path_works=result.works)
     probed = replace(probed, packets=RecordedPackets(record, record.capture))
-    return _with_lookup(probed, lookup) if lookup else probed
+    if lookup is None or (lookup.verdict is Verdict.DELIVERED and _misses_some_servers(result)):
+        return probed
+    hop = Hop.of("dns", result.plan.client.display_key, lookup, lookup.title, Basis.OBSERVED)
+    return replace(probed, shared=(hop, *(other for other in probed.shared if other.part != "dns")))
 
 
-def _unless_lost(result: TraceResult, verdict: Finding) -> TraceResult:
-    """Return a trace with another verdict. After a known loss, that is only a note."""
-    if result.works is False:
-        return result.with_later_notes(warning_note(verdict.key, verdict.title))
-    return result.decided_by(verdict)
-
-
-def _with_lookup(result: TraceResult, lookup: Finding) -> TraceResult:
-    if lookup.verdict is not Verdict.DELIVERED:
-        result = _unless_lost(result, lookup)
-    step = PathStep("dns", result.plan.client.display_key, lookup.title, _KINDS.get(lookup.verdict, "doubt"))
-    steps = (other for other in result.flows.steps_before if other.part != "dns")
-    return replace(result, flows=replace(result.flows, steps_before=[step, *steps]))
+def _misses_some_servers(result: Connection) -> bool:
+    """Return whether the client reaches only some name servers, which one real lookup does not refute."""
+    return any((hop.part, hop.effect) == ("dns", Effect.STOPS_SOME) for hop in result.shared)
 
 
 class _Probe:
     """The attempts for one trace. The methods raise KoError."""
 
-    def __init__(self, result: TraceResult, source: ProbeSource, on_failure: OnFailure) -> None:
+    def __init__(self, result: Connection, source: ProbeSource, on_failure: OnFailure) -> None:
         self._result = result
         self._source = source
         self._on_failure = on_failure
         self._limits: list[str] = []
 
-    def run(self) -> TraceResult:
+    def run(self) -> Connection:
         self._source.send(self._first_count())
-        result = self._judge()
+        finding = self._evidence()
+        read = self._result
+        hop = Hop("probe", "", self._summary(), basis=Basis.ASSUMED)
+        if finding:
+            hop = Hop.of("probe", finding.facts.get("place", ""), finding, hop.text, Basis.OBSERVED)
         times = [response.milliseconds for response in self._source.responses if not response.error]
         error = "".join(self._errors[:1])
         attempt = Attempt(
             len(self._source.responses), len(times), min(times, default=None), error, self._limits
         )
-        is_only_evidence = result.works is False and _confirmed(self._result).works is not False
-        place = result.diagnosis.deciding.facts.get("place", "") if is_only_evidence else ""
-        step = PathStep("probe", place, self._summary(), "drop" if is_only_evidence else "plain")
-        before, after = (
-            [other for other in steps if other.part != "wire" or self._source.is_silent]
-            for steps in (result.flows.steps_before, result.flows.steps_after)
-        )
-        flows = replace(result.flows, steps_before=before, steps_after=[*after, step])
-        notes = (warning_note("probe.limit", limit) for limit in self._limits if limit not in result.headline)
-        return replace(result, flows=flows, attempt=attempt).with_later_notes(*notes)
+        result = replace(read, attempts=(hop,), attempt=attempt)
+        if deciding_hop(result) is hop and not read.works:
+            note = info_note if read.works is None else warning_note
+            result = result.noting(note("probe.differs", tr("Without the probe: {text}", text=read.headline)))
+        return result.noting(*(warning_note("probe.limit", limit) for limit in self._limits))
 
     def _first_count(self) -> int:
         """Return 1, unless connections can take several paths."""
-        endpoints = len(self._result.service_endpoints)
+        endpoints = len(self._result.leg.service_endpoints)
         count = min(endpoints * ATTEMPTS_PER_ENDPOINT, MAX_COUNT) if endpoints > 1 else 1
-        return max(count, ENOUGH) if self._result.whole.verdict is Verdict.PARTLY else count
+        return max(count, ENOUGH) if self._result.diagnosis.verdict is Verdict.PARTLY else count
 
     @property
     def _errors(self) -> Sequence[str]:
@@ -186,8 +173,8 @@ class _Probe:
         )
         return text if count == 1 else tr("{text} (best of {count})", text=text, count=count)
 
-    def _judge(self) -> TraceResult:
-        """Return the trace with the verdict of the attempts, unless the application's connection may differ."""
+    def _evidence(self) -> Finding | None:
+        """Return what the attempts show about the application's connection; None if they prove nothing."""
         if not self._errors and self._has_met_proxy():
             return self._inconclusive(tr(_PROXY_ACCEPTED))
         if read_or(False, self._depends_on_user):
@@ -196,44 +183,42 @@ class _Probe:
             self._limits.append(tr(_RAN_AS_ROOT))
         return self._after_failure() if self._errors else self._after_success()
 
-    def _inconclusive(self, why: str) -> TraceResult:
+    def _inconclusive(self, why: str) -> Finding:
         self._limits.append(why)
-        doubt = verdict_finding(
-            "probe.inconclusive", Verdict.UNKNOWN, why, tr("Test it from inside the pod.")
-        )
-        return self._result if self._result.works is False else _overruled(self._result, doubt)
+        return verdict_finding("probe.inconclusive", Verdict.UNKNOWN, why, tr("Test it from inside the pod."))
 
-    def _after_success(self) -> TraceResult:
+    def _after_success(self) -> Finding | None:
         result = self._result
         if result.diagnosis.reaches_other_host:
             self._limits.append(tr("Another host with this address replied to the probe."))
-            return result
+            return None
         if result.diagnosis.of_packet.facts.get("is_after_syn"):
             self._limits.append(tr("The probe does not notice a reset after the handshake."))
-            return result
-        if result.diagnosis.deciding.facts.get("misses_some_servers"):  # one lookup does not refute it
-            return result
-        missed = self._missed_endpoints()
-        if any(map(result.flows.endpoints.get, missed)) and result.whole.verdict is Verdict.PARTLY:
-            return result
-        title = tr("{text}.", text=self._summary())
-        return _overruled(result, verdict_finding("delivered", Verdict.DELIVERED, title))
+            return None
+        failing = {address for address, path in result.endpoints.items() if path.end.is_loss}
+        misses_loss = failing.intersection(self._missed_endpoints()) and len(failing) < len(result.paths)
+        if misses_loss or _misses_some_servers(result):
+            return None
+        return verdict_finding("delivered", Verdict.DELIVERED, tr("{text}.", text=self._summary()))
 
     def _has_met_proxy(self) -> bool:
         result = self._result
         client = result.plan.client
-        targets = (self._source.address, *(split_port(endpoint)[0] for endpoint in result.service_endpoints))
+        targets = (
+            self._source.address,
+            *(split_port(endpoint)[0] for endpoint in result.leg.service_endpoints),
+        )
         may_be_local = client.kind == "node" or not set(targets).isdisjoint(client.ips)
         may_be_local |= ip_address(self._source.address).is_loopback
         is_local = any(response.result == "local" for response in self._source.responses)
-        return (is_local and not may_be_local) or any(step.part == "proxy" for step in result.flows.steps)
+        return (is_local and not may_be_local) or any(step.part == "proxy" for step in result.explained.steps)
 
     def _depends_on_user(self) -> bool:
         """Return whether the probe does not confirm the trace, and a rule on a socket's owner may be why."""
         result = self._result
         if result.works is (not self._errors) or result.plan.client.kind == "node":
             return False
-        stack = stack_of(result.model, result.plan.client, result.plan.packet.family)
+        stack = stack_of(result.leg.model, result.plan.client, result.plan.packet.family)
         if stack is None:
             return False
         rule = str(result.diagnosis.of_packet.facts.get("rule", ""))
@@ -243,8 +228,10 @@ class _Probe:
 
     def _missed_endpoints(self) -> Sequence[str]:
         """Return the endpoints of a Service for which conntrack shows no attempt, and note that limit."""
-        endpoints = self._result.service_endpoints
-        own = [choice.address for choice in self._result.choices if choice.is_sender]  # conntrack omits it
+        endpoints = self._result.leg.service_endpoints
+        own = [
+            each for each in endpoints if host_of(each) in self._result.plan.source.ips
+        ]  # conntrack omits it
         if len(endpoints) < 2:
             return ()
         by_port = self._source.endpoints()
@@ -261,27 +248,29 @@ class _Probe:
             )
         return [endpoint for endpoint in endpoints if endpoint not in hit]
 
-    def _after_failure(self) -> TraceResult:
-        result = self._result if self._source.is_silent else _confirmed(self._result)
-        if result.works is False:
-            return result
-        record, loss = self._capture(result) or (None, None)
-        result = replace(result, counts=record.points) if record else result
-        if self._source.is_silent and (loss is None or (record and record.ends_outside)):
-            self._limits.append(
-                tr("UDP was silent, which proves nothing: most servers ignore an empty datagram.")
-            )
-            return result
+    def _after_failure(self) -> Finding | None:
+        is_silent = self._source.is_silent
+        result = self._result = self._result if is_silent else _confirmed(self._result)
+        record, loss = (None if result.works is False else self._capture(result)) or (None, None)
+        self._result = replace(result, counts=record.points) if record else result
+        if is_silent and (loss is None or (record and record.ends_outside)):
+            if result.works is not False:
+                self._limits.append(
+                    tr("UDP was silent, which proves nothing: most servers ignore an empty datagram.")
+                )
+            return None
         verdict = Verdict.DROPPED if len(self._errors) == len(self._source.responses) else Verdict.PARTLY
         loss = loss or verdict_finding("probe.failed", verdict, tr("The cause was not found."))
-        title = join(" ", (tr("{text}.", text=self._summary()), loss.title))
-        return _overruled(result, replace(loss, title=title, verdict=verdict))
+        return replace(
+            loss, title=join(" ", (tr("{text}.", text=self._summary()), loss.title)), verdict=verdict
+        )
 
-    def _capture(self, result: TraceResult) -> Captured | None:
+    def _capture(self, result: Connection) -> Captured | None:
         """Repeat the attempt under captures. Return None if they fail or are cancelled."""
         title = tr("{why}; repeating the attempt under packet captures", why=self._summary())
         verdict = Verdict.UNKNOWN if self._source.is_silent else Verdict.DROPPED
-        self._on_failure(result.decided_by(verdict_finding("probe.failed", verdict, title)))
+        hop = Hop.of("probe", "", verdict_finding("probe.failed", verdict, title), basis=Basis.OBSERVED)
+        self._on_failure(replace(result, attempts=(hop,)))
         try:
             return self._source.capture(result, _repeat_count(len(self._source.responses)))
         except KoError as failure:
@@ -289,19 +278,10 @@ class _Probe:
             return None
 
 
-def _overruled(result: TraceResult, verdict: Finding) -> TraceResult:
-    """Return a trace with the verdict of the attempts. Its own doubt or loss becomes a note."""
-    decided = result.decided_by(verdict)
-    if result.works:
-        return decided
-    note = info_note if result.works is None else warning_note
-    return decided.with_later_notes(
-        note("probe.differs", tr("Without the probe: {text}", text=result.headline))
-    )
-
-
-def _confirmed(result: TraceResult) -> TraceResult:
+def _confirmed(result: Connection) -> Connection:
     """Return a trace without the doubt whether the nodes drop what the logical flows do."""
-    diagnosis = result.packet_diagnosis
-    findings = tuple(finding for finding in diagnosis.findings if finding.key != UNCONFIRMED)
-    return replace(result, packet_diagnosis=replace(diagnosis, findings=findings))
+    paths = (
+        path.ending_with(replace(path.end, basis=Basis.READ, doubt=None)) if path.end.doubt else path
+        for path in result.paths
+    )
+    return replace(result, paths=tuple(paths))

@@ -20,7 +20,8 @@ from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
@@ -59,7 +60,7 @@ class ProbeSource:
         """Return the endpoint of a Service that each source port was sent to."""
         return self.record.endpoints
 
-    def capture(self, result: TraceResult, count: int) -> Captured | None:
+    def capture(self, result: Connection, count: int) -> Captured | None:
         """Repeat the attempts under captures. Return None if that is cancelled."""
         self._replay(self.record.repeated)
         if self.record.capture is None:
@@ -97,7 +98,7 @@ class LiveProbe(ProbeSource):
         self.record = replace(self.record, endpoints={port: tracked[port] for port in ports & tracked.keys()})
         return self.record.endpoints
 
-    def capture(self, result: TraceResult, count: int) -> Captured | None:
+    def capture(self, result: Connection, count: int) -> Captured | None:
         paths = self.follow(result, count)
         if self._cancel.cancelled:
             return None
@@ -105,7 +106,7 @@ class LiveProbe(ProbeSource):
         self.record = replace(self.record, capture=capture.record)
         return capture
 
-    def follow(self, result: TraceResult, count: int) -> Sequence[PathCapture]:
+    def follow(self, result: Connection, count: int) -> Sequence[PathCapture]:
         """Return the packets of ``count`` attempts at each point of their path."""
 
         def connect() -> None:

@@ -7,49 +7,49 @@ from datetime import UTC, datetime
 from typing import Any
 
 from msgspec import UNSET, UnsetType
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.source import SourceInfo
 from ko_tui.backend.commands.trace.reports import (
     CommandRecord,
-    ContinuationRecord,
+    HopRecord,
     LookupRecord,
     OpenFlowRecord,
     PassRecord,
-    ReplyRecord,
+    PathReport,
     TraceOrigin,
     TraceReport,
 )
-from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.outcome import LOST_REPLY
-from ko_tui.backend.paths.trace.model import Continuation, ReturnPath, TraceResult
+from ko_tui.backend.paths.connection.explanation import why_not
+from ko_tui.backend.paths.connection.judge import path_outcome
+from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.to_json import to_json
 
 
-def trace_report(result: TraceResult, info: SourceInfo | None, taken_at: float) -> TraceReport:
+def trace_report(result: Connection, info: SourceInfo | None, taken_at: float) -> TraceReport:
     """Return the report of a trace, with its reply and its OpenFlow trace if it has them.
 
     ``info`` describes the cluster, and ``taken_at`` is in time.time() seconds.
     """
-    path = result.return_path
-    parts = (*result.parts, *path.result.parts) if path is not None else result.parts
-    fields = explained_fields(result.whole)
-    fields["flow"] = result.flows.trace.flow
+    parts = filter(None, (*result.path.legs, result.path.reply_leg))
+    fields = explained_fields(result.explained)
+    fields["flow"] = result.leg.flows.trace.flow
     fields["commands"] = _commands(run for part in parts for run in part.commands)
     fields["headline"] = result.headline
     return TraceReport(
         ok=result.works,
-        findings=[*filter(None, [result.lost_reply]), *_findings(result)],
+        findings=[*result.diagnosis.findings, *result.diagnosis.causes],
         outcome=result.outcome,
-        reason=LOST_REPLY if result.lost_reply else _reason_key(result),
+        reason=result.diagnosis.reason_key,
         attempt=result.attempt or UNSET,
         counts=result.counts or UNSET,
-        steps=result.whole.steps,
+        paths=[_path(path, is_shown=path is result.path) for path in result.paths],
+        shared=list(map(_hop, (*result.shared, *result.attempts))),
         traced=_origin(result, info, taken_at),
-        continued=_continuation(result.continued),
-        answer=_reply(path),
         openflow=_openflow(result.datapath),
         trace=result,
         **fields,
@@ -63,42 +63,38 @@ def explained_fields(explained: ExplainedTrace) -> dict[str, Any]:
     }
 
 
-def _findings(result: TraceResult) -> list[Finding]:
-    """Return the findings of all parts. Those of the last come first, since it decides."""
-    diagnoses = (part.diagnosis for part in reversed(result.parts))
-    return [finding for diagnosis in diagnoses for finding in (*diagnosis.findings, *diagnosis.causes)]
-
-
-def _reason_key(result: TraceResult) -> str:
-    if key := result.parts[-1].diagnosis.reason_key:
-        return key
-    # The shown endpoint of a Service is one that fails, if any does. If its request arrives, its reply is lost.
-    return LOST_REPLY if any(result.flows.endpoints.values()) else ""
-
-
-def _origin(result: TraceResult, info: SourceInfo | None, taken_at: float) -> TraceOrigin:
+def _origin(result: Connection, info: SourceInfo | None, taken_at: float) -> TraceOrigin:
     return TraceOrigin(
         line=result.plan.request.line(),
         cluster=info.label if info is not None else "",
         saved_at=info.taken_at if info is not None else "",
         at=datetime.fromtimestamp(taken_at, UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
-        engine=result.engine,
-        duration_ms=round(result.duration_ms, 1),
+        engine=result.leg.engine,
+        duration_ms=round(result.leg.duration_ms, 1),
         datapath=result.plan.packet.datapath,
         microflow=result.plan.packet.microflow(),
         recorded_at=result.recorded_at or UNSET,
     )
 
 
-def _continuation(continued: Continuation | None) -> ContinuationRecord | UnsetType:
-    if continued is None:
-        return UNSET
-    packet = continued.result.plan.packet
-    return ContinuationRecord(packet.datapath, packet.microflow())
+def _path(path: Path, *, is_shown: bool) -> PathReport:
+    request, reply = (
+        [_hop(hop) for hop in hops if is_shown or not (hop.stage and hop.passes)]
+        for hops in (path.request, path.reply)
+    )
+    return PathReport(path.endpoint, path_outcome(path), why_not(path), is_shown, request, reply)
 
 
-def _reply(path: ReturnPath | None) -> ReplyRecord | UnsetType:
-    return UNSET if path is None else ReplyRecord(not path.why, path.why, path.result.plan.request.line())
+def _hop(hop: Hop) -> HopRecord:
+    record = HopRecord(
+        hop.part,
+        hop.place,
+        hop.effect,
+        hop.basis,
+        hop.text or (hop.finding.title if hop.finding else ""),
+        UNSET if hop.passes else hop.statement.key,
+    )
+    return replace(record, text=hop.stage.stage.name, flow=hop.stage.stage.uuid) if hop.stage else record
 
 
 def _openflow(trace: DatapathTrace | None) -> OpenFlowRecord | UnsetType:

@@ -13,10 +13,10 @@ from ko_tui.backend.model.finding import Finding
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
     from ko_tui.backend.access.recorded import PointCounts
     from ko_tui.backend.model.outcome import Outcome
-    from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
-    from ko_tui.backend.paths.trace.real_packets import Attempt
+    from ko_tui.backend.paths.connection.model import Attempt, Connection, ServiceEndpoint
+    from ko_tui.backend.paths.trace.model import TracePlan
     from ko_tui.backend.paths.trace.replay import WhyNot
-    from ko_tui.ovn.explain.model import ExplainedTrace, PathStep
+    from ko_tui.ovn.explain.model import Basis, Effect, ExplainedTrace
     from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
 
 Record = Mapping[str, Any]
@@ -51,19 +51,27 @@ class TraceOrigin(Struct, frozen=True):
     recorded_at: str | UnsetType = UNSET
 
 
-class ContinuationRecord(Struct, frozen=True):
-    """Where the packet entered its VPC again from a NAT gateway."""
+class HopRecord(Struct, frozen=True):
+    """One decision about a packet. For a logical table, ``flow`` has the first digits of the flow's UUID."""
 
-    datapath: str
-    microflow: str
+    part: str
+    place: str
+    effect: Effect
+    basis: Basis
+    text: str
+    reason: str | UnsetType = UNSET
+    flow: str | UnsetType = UNSET
 
 
-class ReplyRecord(Struct, frozen=True):
-    """Whether the reply, whose request is ``line``, reaches the sender."""
+class PathReport(Struct, frozen=True):
+    """The way to one endpoint and back. Only the ``shown`` one lists the logical tables that pass the packet."""
 
-    comes_back: bool
-    why: str
-    line: str
+    endpoint: ServiceEndpoint | None
+    outcome: Outcome
+    why: str | None
+    shown: bool
+    request: Sequence[HopRecord]
+    reply: Sequence[HopRecord]
 
 
 class LookupRecord(Struct, frozen=True):
@@ -125,7 +133,6 @@ class FlowsReport(Result, frozen=True, kw_only=True):
     decided: str
     outputs: Sequence[str]
     outcomes: Sequence[Record]
-    endpoints: Mapping[str, str]
     hops: Sequence[Record]
     nodes: Sequence[str]
     notes: Sequence[str]
@@ -147,12 +154,11 @@ class TraceReport(FlowsReport, frozen=True, kw_only=True):
     reason: str
     attempt: Attempt | UnsetType = UNSET
     counts: Sequence[PointCounts] | UnsetType = UNSET
-    steps: Sequence[PathStep]
+    paths: Sequence[PathReport]
+    shared: Sequence[HopRecord]
     traced: TraceOrigin
-    continued: ContinuationRecord | UnsetType = UNSET
-    answer: ReplyRecord | UnsetType = UNSET
     openflow: OpenFlowRecord | UnsetType = UNSET
-    trace: TraceResult
+    trace: Connection
 
     not_in_json: ClassVar[tuple[str, ...]] = ("explained", "trace")
 

@@ -30,13 +30,14 @@ from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.ports.binding import Reserved
 from ko_tui.backend.network.services.proxy import service_proxy
-from ko_tui.backend.paths.connection.recorded_failure import recorded_failure
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.round_trip import recorded_failure
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_whole_path
+from ko_tui.backend.paths.hops import PATH_UNREAD
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.next_hop import PhysicalMacError, WrongGatewayError
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.whole import trace_whole_path, with_return_path
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.changes.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
@@ -58,7 +59,7 @@ class StateChange(Struct, frozen=True):
     time: float
     works: bool | None  # None if the trace has no verdict
     text: str
-    result: TraceResult | None
+    result: Connection | None
     comment: str = ""  # of the southbound transaction; it names the program that wrote it
     causes: Sequence[ObjectChange] = ()
     brief: float = 0.0  # its duration in seconds, if it only interrupts a longer state
@@ -139,10 +140,9 @@ def _present_problems(cluster: Cluster, plan: TracePlan, last: StateChange) -> l
         return []
     local = replace(plan, request=replace(plan.request, engine="local"))
     if failure := recorded_failure(cluster, local.request):
-        return [failure.lost_reply or failure.diagnosis.deciding]
-    present = with_return_path(cluster, trace_whole_path(cluster, local))
-    parts = (present, present.return_path.result) if present.return_path else (present,)
-    for finding in (part.diagnosis.of_packet for part in parts):
+        return [failure.diagnosis.deciding]
+    present = trace_reply(cluster, trace_whole_path(cluster, local)).path
+    for finding in (leg.end.statement for leg in (*present.legs, present.reply_leg) if leg):
         if is_of_problem(finding) or finding.key == PATH_UNREAD:
             return [finding] if last.works or finding.verdict is Verdict.DROPPED else []
     return []
@@ -234,11 +234,11 @@ def _is_same_state(state: StateChange, trace: PastTrace) -> bool:
     return (trace.works, trace.text) == (state.works, state.text) and not (is_retargeted or has_lost_snat)
 
 
-def _leaves_translated(result: TraceResult | None) -> bool | None:
+def _leaves_translated(result: Connection | None) -> bool | None:
     """Return whether a packet leaves OVN with another source address than its own; None if it does not leave."""
-    if result is None or result.whole.verdict not in (Verdict.LEFT, Verdict.CONTROLLER):
+    if result is None or result.explained.verdict not in (Verdict.LEFT, Verdict.CONTROLLER):
         return None
-    return result.traced.last_address("src") not in ("", result.plan.packet.ip_src)
+    return result.leg.traced.last_address("src") not in ("", result.plan.packet.ip_src)
 
 
 def _state_change(retrace: _Retrace, find_changes: _ChangeFinder, edits: EditedObjects) -> StateChange:
@@ -280,8 +280,8 @@ def _creates_port(cause: ObjectChange) -> bool:
     return is_rewritten or (cause.object.kind == "Pod" and cause.existence > 0)
 
 
-def _backends(result: TraceResult | None) -> set[str]:
-    return set(result.service_endpoints) if result else set()
+def _backends(result: Connection | None) -> set[str]:
+    return set(result.leg.service_endpoints) if result else set()
 
 
 def _is_unused_cluster_ip(cluster: Cluster, plan: TracePlan) -> bool:
@@ -335,8 +335,10 @@ def _lacks_balancer(state: StateChange) -> bool:
     return state.result is not None and state.result.diagnosis.find({"not_balanced"}) is not None
 
 
-def _leaves_ovn(result: TraceResult) -> bool:
-    return result.whole.verdict is Verdict.LEFT or result.diagnosis.find({"unused_cluster_ip"}) is not None
+def _leaves_ovn(result: Connection) -> bool:
+    return (
+        result.explained.verdict is Verdict.LEFT or result.diagnosis.find({"unused_cluster_ip"}) is not None
+    )
 
 
 def _judge_target_ports(cluster: Cluster, states: Iterable[StateChange]) -> Iterator[StateChange]:

@@ -8,8 +8,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import SERVICES
 from ko_tui.backend.network.services.rows import ServiceRows
+from ko_tui.backend.paths.connection.tracing import trace_whole_path
 from ko_tui.backend.paths.trace.model import TracePlan
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -14,14 +14,12 @@ from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.simulator import use_simulator
-from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
-from ko_tui.backend.paths.trace.local import simulate_verdict
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_whole_path
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import PhysicalMacError
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, make_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
@@ -96,7 +94,7 @@ class PastTrace(Struct, frozen=True):
 
     works: bool | None
     text: str
-    result: TraceResult | None
+    result: Connection | None
     footprint: Footprint
 
 
@@ -118,14 +116,8 @@ def trace_on_state(
         past.past_time = time
         use_simulator(past, simulator, south)
         try:
-            result = trace_whole_path(past, _past_plan(past, plan.request))
-            uplink = _uplink(result)
-            return_path = trace_return_path(past, result) if result.explained.arrives else None
-            traces = [*result.parts, *_endpoint_traces(past, plan.request, result.explained.endpoints)]
-            for resolution in usual_resolutions(result, return_path):
-                traces.append(resolution.trace)
-                if result.works and (loss := resolution.loss):
-                    result = result.with_verdict(loss)
+            result = trace_reply(past, trace_whole_path(past, _past_plan(past, plan.request)))
+            uplink = _uplink(result.leg)
         except KoError as error:
             # An error with a reason is a diagnosis, such as a port that did not exist yet.
             names.add(
@@ -133,11 +125,8 @@ def trace_on_state(
             )  # the router port, which may be what is wrong
             is_lost = error.reason and not error.may_arrive
             return PastTrace(False if is_lost else None, error.what, None, Footprint(_encoded(names)))
-    text = result.whole.headline
-    if return_path is not None:
-        traces.append(return_path.result)
-        text = return_path.loss.title if return_path.loss else text
-    works = replace(result, return_path=return_path).works
+    text = result.diagnosis.headline
+    works = result.works
     if works and result.diagnosis.find({"not_balanced"}):
         works = None  # it depends on whether the Service had endpoints then
     if uplink is not None:
@@ -150,7 +139,7 @@ def trace_on_state(
                 pod=plan.source.key,
                 old=plan.source.vlan,
             )
-    return PastTrace(works, text, _detached(result), _footprint(traces, names | _names_of_ends(result.plan)))
+    return PastTrace(works, text, _detached(result), _footprint(result, names | _names_of_ends(result.plan)))
 
 
 def _past_plan(past: Cluster, request: TraceRequest) -> TracePlan:
@@ -161,7 +150,7 @@ def _past_plan(past: Cluster, request: TraceRequest) -> TracePlan:
         return make_plan(past, replace(request, dst_mac=UNKNOWN_MAC))
 
 
-def _uplink(result: TraceResult) -> PortBinding | None:
+def _uplink(result: Leg) -> PortBinding | None:
     """Return the localnet port of an underlay pod's subnet, if its packet leaves by that port."""
     source = result.plan.source
     if not source.vlan:
@@ -175,25 +164,17 @@ def _names_of_ends(plan: TracePlan) -> set[str]:
     return {name for end in (plan.source, plan.destination) for name in (end.lsp, end.mac, *end.ips)}
 
 
-def _detached(result: TraceResult) -> TraceResult:
+def _detached(result: Connection) -> Connection:
     """Return a result that keeps neither its simulator nor its tables in memory. A history has many results."""
-    continued = result.continued and replace(result.continued, result=_detached(result.continued.result))
-    return replace(result, steps=(), model=Model(result.model.cluster, is_narrow=True), continued=continued)
+    model = Model(result.leg.model.cluster, is_narrow=True)
+    legs = tuple(replace(leg, steps=(), model=model) for leg in result.path.legs)
+    return replace(
+        result, paths=tuple(replace(path, legs=legs, reply_leg=None, simulations=()) for path in result.paths)
+    )
 
 
-def _endpoint_traces(cluster: Cluster, request: TraceRequest, endpoints: Iterable[str]) -> list[TraceResult]:
-    """Return the traces to and from each endpoint of a Service, since each of them affects the verdict."""
-    traces = []
-    for endpoint in endpoints:
-        result = simulate_verdict(cluster, make_plan(cluster, replace(request, backend=endpoint)))
-        traces.append(result)
-        if reply := trace_return_path(cluster, result, run=simulate_verdict):
-            traces.append(reply.result)
-    return traces
-
-
-def _footprint(traces: Sequence[TraceResult], names_of_ends: set[str]) -> Footprint:
-    simulations = [simulation for trace in traces for simulation in trace.steps]
+def _footprint(result: Connection, names_of_ends: set[str]) -> Footprint:
+    simulations = [simulation for path in result.paths for simulation in path.simulations]
     steps = [step for simulation in simulations for step in simulation]
     flows = {step.flow.uuid: step.flow for step in steps if step.flow is not None}
     datapaths = _encoded(step.datapath.uuid for step in steps)

@@ -6,20 +6,20 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.facts.services import host_of
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.errors import KoError
 from ko_tui.ovn.packet import split_port
 
 
-def target_ports(result: TraceResult | None) -> set[int]:
+def target_ports(result: Connection | None) -> set[int]:
     """Return the ports of the endpoints that a trace is balanced to; none if it is not balanced."""
-    ports = (split_port(endpoint)[1] for endpoint in (result.service_endpoints if result else ()))
+    ports = (split_port(endpoint)[1] for endpoint in (result.leg.service_endpoints if result else ()))
     return {int(port) for port in ports if port}
 
 
-def container_ports(cluster: Cluster, result: TraceResult | None) -> set[int]:
+def container_ports(cluster: Cluster, result: Connection | None) -> set[int]:
     """Return the ports that one pod behind a trace's Service declares now; none if no pod can be read."""
-    addresses = set(map(host_of, result.service_endpoints if result else ()))
+    addresses = set(map(host_of, result.leg.service_endpoints if result else ()))
     pods = (end for end in cluster.inventory().endpoints if end.kind in ("pod", "vm") and end.lsp)
     pod = next((pod for pod in pods if addresses.intersection(pod.ips)), None)
     if pod is None:

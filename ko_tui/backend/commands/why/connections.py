@@ -26,9 +26,10 @@ from ko_tui.backend.commands.why.doubts import coverage_notes, why_unconfirmed
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
 from ko_tui.backend.model.finding import Finding, Severity, quiet
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
-from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES, PATH_UNREAD
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
+from ko_tui.backend.paths.hops import PATH_UNREAD
 from ko_tui.errors import KoError
 from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.packet import split_port
@@ -36,7 +37,6 @@ from ko_tui.ovn.packet import split_port
 NO_WAY_OUT = "connection.outside"
 PATH_NOT_CHECKED = "pod.unverified"
 _WITHOUT_ROUTE = ("no_route", "no_router", "kernel.no_route")
-_UNREAD = (PATH_UNREAD, "probe.not_run")
 
 
 class _Followed(NamedTuple):
@@ -82,7 +82,7 @@ def connection_steps(
         steps.append(_unverified("dns", tr("Its name server is not known, or is not reached through OVN.")))
     steps += needs.unread_resolver()
     steps += _outside_steps([each for each in followed if each.needed.purpose == "outside"])
-    notes = (result.diagnosis.find({BETWEEN_NODES}) for result in results if isinstance(result, TraceResult))
+    notes = (result.diagnosis.find({BETWEEN_NODES}) for result in results if isinstance(result, Connection))
     steps += filter(None, notes)
     if cluster.live:
         can_probe = not probe and any(each.may_probe for each in needed)
@@ -103,7 +103,7 @@ def _for_live_cluster(step: Finding, *, can_probe: bool) -> Finding:
 def _followed(
     cluster: Cluster,
     needed: NeededConnection,
-    result: TraceResult | KoError,
+    result: Connection | KoError,
     cancel: Cancel | None,
     *,
     probe: bool,
@@ -127,13 +127,13 @@ def _followed(
     return _Followed(needed, _summary(needed, result), split_port(result.plan.dialled)[0], limit)
 
 
-def _summary(needed: NeededConnection, result: TraceResult) -> ConnectionSummary:
+def _summary(needed: NeededConnection, result: Connection) -> ConnectionSummary:
     """Return the summary of a connection, which is delivered only if no part of it is assumed."""
     summary = summarize_connection(needed.request, result)
     if not result.works:
         return summary
     doubt = why_unconfirmed(needed, result)
-    if doubt and (result.model.cluster.live or needed.purpose == "outside"):
+    if doubt and (result.leg.model.cluster.live or needed.purpose == "outside"):
         return replace(summary, outcome=Outcome.NOT_CHECKED, why=doubt)
     if doubt or needed.request.backend or needed.is_assumed:
         return replace(summary, outcome=Outcome.ALLOWED)
@@ -234,14 +234,14 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
             each.needed.is_physical
             and target == "gateway"
             and summary.outcome is not Outcome.DELIVERED
-            and summary.reason not in _UNREAD
+            and summary.reason != PATH_UNREAD
         ):
             yield _unverified(target, tr("The gateway is on the physical network."))
         elif summary.outcome is Outcome.NOT_CHECKED:
             is_inside = summary.reason.startswith("kernel.") or not (
                 target == "outside" or each.needed.is_physical
             )
-            yield _unverified(target, summary.why, is_unread=is_inside or summary.reason in _UNREAD)
+            yield _unverified(target, summary.why, is_unread=is_inside or summary.reason == PATH_UNREAD)
         else:
             alike.setdefault((summary.outcome, each.limit), []).append(each.address)
     for (outcome, limit), addresses in alike.items():

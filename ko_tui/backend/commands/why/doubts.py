@@ -10,13 +10,16 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.pinger import pings_pass_tunnel
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.model import Basis
 
 
-def why_unconfirmed(needed: NeededConnection, result: TraceResult) -> str:
+def why_unconfirmed(needed: NeededConnection, result: Connection) -> str:
     """Return the part of the path that cannot be read, and that no real packet has passed; "" if there is none."""
-    return ("" if result.is_end_to_end else _doubt_outside(needed, result)) or _doubt_between_nodes(result)
+    return (
+        "" if result.outcome is Outcome.DELIVERED else _doubt_outside(needed, result)
+    ) or _doubt_between_nodes(result)
 
 
 def is_only_allowed(steps: Iterable[Finding]) -> bool:
@@ -27,7 +30,7 @@ def is_only_allowed(steps: Iterable[Finding]) -> bool:
     )
 
 
-def coverage_notes(needed: NeededConnection, result: TraceResult, *, probe: bool) -> Iterator[str]:
+def coverage_notes(needed: NeededConnection, result: Connection, *, probe: bool) -> Iterator[str]:
     """Yield phrases on how far a connection was checked."""
     if needed.is_assumed:
         yield tr("assumed")
@@ -37,9 +40,11 @@ def coverage_notes(needed: NeededConnection, result: TraceResult, *, probe: bool
         yield tr("one server was read")
     if probe and needed.nic.vm:
         yield tr("not probed: a probe cannot start in a guest")
+    elif failure := result.diagnosis.find({"probe.not_run"}):
+        yield failure.title
     elif probe:
         yield tr("probed") if needed.may_probe else tr("not probed: no external address is known")
-    elif result.model.cluster.live and not result.flows.steps:
+    elif result.leg.model.cluster.live and not result.explained.steps:
         yield tr("only the logical flows were read")
     elif _doubt_between_nodes(result):
         yield tr("wire not tested")
@@ -47,7 +52,7 @@ def coverage_notes(needed: NeededConnection, result: TraceResult, *, probe: bool
         yield tr("tunnels as of the pinger's last round")
 
 
-def _doubt_outside(needed: NeededConnection, result: TraceResult) -> str:
+def _doubt_outside(needed: NeededConnection, result: Connection) -> str:
     verdict = result.diagnosis.of_packet
     if verdict.facts.get("nat_outgoing") is False and not needed.is_physical:
         return join(" ", (verdict.title, tr("Replies need a route to that address in the physical network.")))
@@ -63,13 +68,14 @@ def _doubt_outside(needed: NeededConnection, result: TraceResult) -> str:
     return tr("The name server {address} is outside the cluster. OVN passes the query.", address=address)
 
 
-def _doubt_between_nodes(result: TraceResult) -> str:
+def _doubt_between_nodes(result: Connection) -> str:
     if not _has_untested_wire(result):
         return ""
-    if not result.tunnels:
+    tunnels = {tunnel for path in result.paths for tunnel in path.tunnels}
+    if not tunnels:
         return tr("The nodes pass it, but the physical network between them was not tested.")
-    for near, far in sorted(result.tunnels):
-        if not read_or(False, pings_pass_tunnel, result.model, near, far):
+    for near, far in sorted(tunnels):
+        if not read_or(False, pings_pass_tunnel, result.leg.model, near, far):
             return tr(
                 "The nodes pass it, but no recent ping of kube-ovn-pinger confirms the tunnel between {near} and "
                 "{far}.",
@@ -79,5 +85,5 @@ def _doubt_between_nodes(result: TraceResult) -> str:
     return ""
 
 
-def _has_untested_wire(result: TraceResult) -> bool:
-    return any((step.part, step.kind) == ("wire", "untested") for step in result.flows.steps)
+def _has_untested_wire(result: Connection) -> bool:
+    return any((step.part, step.basis) == ("wire", Basis.ASSUMED) for step in result.explained.steps)

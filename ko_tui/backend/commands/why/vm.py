@@ -36,8 +36,8 @@ from ko_tui.backend.network.ports.guest_problems import (
 from ko_tui.backend.network.ports.launchers import GuestNotChecked, Launcher, stale_nat_rules, unmet_requests
 from ko_tui.backend.network.ports.migration import check_released
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
+from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.packet import Protocol
 from ko_tui.ovn.verdict import Verdict
@@ -250,9 +250,8 @@ def _dhcp_trace(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -> It
                 address=request.destination,
                 port=str(request.dst_port),
             )
-            why = next(finding.title for finding in diagnosis.findings if finding.verdict)
             severity = Severity.WARNING if diagnosis.verdict is Verdict.DROPPED else Severity.UNKNOWN
-            yield Finding(severity, "vm.no_reply", title, why, next_step=advice)
+            yield Finding(severity, "vm.no_reply", title, diagnosis.headline, next_step=advice)
 
 
 def _further_addresses(model: Model, check: NicCheck, offers: Sequence[Settings]) -> Iterator[Finding]:

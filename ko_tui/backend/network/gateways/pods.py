@@ -28,7 +28,6 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError, ProgramStartError
 from ko_tui.backend.model.facts.iptables import read_iptables
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.shared_facts import object_fact, pod_fact
 from ko_tui.backend.model.unread import UnreadError, read_or
@@ -53,7 +52,7 @@ class GatewayPass(Struct, frozen=True):
     """What a gateway pod does with the packet ``flow``. If ``error`` is set, its rules could not be read.
 
     ``dnat`` and ``snat`` are the rules that translate the packet. For ``interface`` see :func:`interface_to`.
-    ``backend_problem`` is why the packet cannot be sent to the address of the DNAT rule. ``missing_address`` is that
+    ``missing_address`` is that
     of the SNAT rule, if the pod lacks it. Without ``is_read``, the rules are only those that its objects request;
     with ``is_unsaved``, the pod may have had others.
     """
@@ -69,7 +68,6 @@ class GatewayPass(Struct, frozen=True):
     is_read: bool = False
     is_unsaved: bool = False
     missing_address: str = ""
-    backend_problem: Finding | None = None
 
     @property
     def name(self) -> str:

@@ -12,7 +12,6 @@ from ko_tui.backend.paths.connection.record import PathEnds
 from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.explain.model import PathStep
 from ko_tui.ovn.verdict import Verdict
 
 
@@ -52,7 +51,7 @@ def check_exit(kernel: Kernel, routed: Routed, client: Endpoint) -> None:
 def _require_all_rules(kernel: Kernel) -> None:
     """Leave the verdict open if a translation may be in eBPF."""
     if installed_proxy(kernel.stack.model.cluster) is ServiceProxy.CILIUM:
-        raise PathEnds(PathStep("nat", kernel.place, tr("the eBPF maps of Cilium were not read"), "unread"))
+        raise PathEnds.unread("nat", kernel.place, tr("the eBPF maps of Cilium were not read"))
 
 
 def _require_conntrack(kernel: Kernel, verdict: Verdict = Verdict.DROPPED) -> None:

@@ -7,8 +7,8 @@ from typing import NamedTuple
 from ko_tui.backend.model.facts import stack
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.record import PathEnds
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import PathPart, PathStep
 from ko_tui.ovn.verdict import Verdict
 
 
@@ -16,7 +16,7 @@ class Fault(NamedTuple):
     """The texts of a loss. ``brief`` is for its row on the rail."""
 
     key: str
-    part: PathPart
+    part: str
     brief: str
     title: str
     advice: str
@@ -29,10 +29,8 @@ class Fault(NamedTuple):
         finding = verdict_finding(
             self.key, self.verdict, tr(self.title, **values), tr(self.advice, **values), **values
         )
-        brief = tr(self.brief, **values)
-        if self.is_unread:
-            return PathEnds(PathStep(self.part, place, brief, "unread"), finding)
-        return PathEnds.by(self.part, place, brief, finding)
+        make_hop = Hop.unread if self.is_unread else Hop.of
+        return PathEnds(make_hop(self.part, place, finding, tr(self.brief, **values)))
 
 
 AFTER_SYN = N_("The SYN and its reply pass, but not the ACK.")

@@ -19,9 +19,10 @@ from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
-from ko_tui.backend.paths.connection.record import LeavesCluster, PathEnds, PathRecord, reading
+from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, reading
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route
 
@@ -55,7 +56,7 @@ class Host(NamedTuple):
         """Return where a packet goes that OVN delivers to a NIC, with the destination ``mac``."""
         if self.kernel is None:
             if not in_networks(packet.destination, ",".join(nic.ips)):
-                raise LeavesCluster
+                raise PathEnds
             return Routed(packet, Route("local"))
         with reading("route", self.name):
             link = self.link_of(nic)
@@ -70,7 +71,7 @@ class Host(NamedTuple):
     def receive_from_network(self, packet: KernelPacket, address: str) -> Routed:
         """Return where a packet goes that the physical network delivers to the device with an address."""
         if self.kernel is None:
-            raise PathEnds
+            raise PathEnds.unread("route", self.name, tr("its network stack was not read"))
         with reading("route", self.name):
             return self.kernel.receive_from_network(packet, address)
 
@@ -129,10 +130,9 @@ class Hosts:
     def _note_missing_kernel(self, name: str, nic: Endpoint) -> None:
         if nic.kind == "address" or nic.vm:
             text = tr("not tested: the guest of a VM") if nic.vm else tr("not tested: outside the cluster")
-            self._record.add("socket", name, text, "untested")
-            self._record.leaves_cluster = True
+            self._record.assume("socket", name, text)
         else:
-            self._record.add("socket", name, tr("its network stack was not read"), "unread")
+            self._record.add("socket", name, tr("its network stack was not read"), Effect.NOT_READ)
 
 
 def stack_of(model: Model, nic: Endpoint, family: int) -> Stack | None:

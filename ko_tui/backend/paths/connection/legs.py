@@ -6,22 +6,22 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.names.lookup import find_destination
-from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.hosts import Host
 from ko_tui.backend.paths.connection.kernel import Routed
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
-from ko_tui.backend.paths.diagnosis.model import KERNEL_ROUTES, PATH_UNREAD, UNCONFIRMED
+from ko_tui.backend.paths.connection.reply import REPLY_STATE, TCP_SYN_ACK, lost_reply
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
+from ko_tui.backend.paths.diagnosis.places import table_hops
+from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
-from ko_tui.backend.paths.trace.connection_check import went_to
 from ko_tui.backend.paths.trace.local import simulate_verdict
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import choose_mac
 from ko_tui.backend.paths.trace.plan import NEW_CONNECTION, UNKNOWN_MAC
-from ko_tui.backend.paths.trace.return_path import REPLY_STATE, TCP_SYN_ACK
-from ko_tui.backend.paths.trace.run import run_trace
+from ko_tui.backend.paths.trace.run import trace_leg
+from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import ECHO_TYPES, Packet, Protocol
@@ -34,53 +34,54 @@ _TCP_ACK = 0x10
 class Legs:
     """The traces in OVN of one connection. ``predicted`` is the trace that was made without reading any kernel."""
 
-    def __init__(self, predicted: TraceResult, record: PathRecord) -> None:
+    def __init__(self, predicted: Leg, record: PathRecord) -> None:
         self._predicted = predicted
         self._cluster = predicted.model.cluster
         self._record = record
         self._connections = Tracker()
         self._established: Tracker | None = None  # after the reply to the last request
         self._known = [predicted.plan.destination, predicted.plan.client]
-        self.passed: list[TraceResult] = []  # also those of ARP
-        self.last_request: TraceResult | None = None
-        self.lost_reply: TraceResult | None = None
+        self.passed: list[Leg] = []  # also those of ARP
+        self.exit = 0  # the number of hops up to the end of the last request
+        self.last_request: Leg | None = None
+        self.lost_reply: Leg | None = None
 
-    def trace(self, host: Host, nic: Endpoint, routed: Routed) -> TraceResult:
+    def trace(self, host: Host, nic: Endpoint, routed: Routed) -> Leg:
         """Return the trace of a packet that OVN passes on. Raises PathEnds and KoError."""
         self._known.append(nic)
         plan = self._plan(host, nic, routed.packet)
         plan = replace(plan, packet=replace(plan.packet, eth_dst=self._next_hop_mac(host, plan, routed)))
         if routed.packet.is_reply:
-            leg = run_trace(self._cluster, plan, connections=self._connections)
+            leg = trace_leg(self._cluster, plan, connections=self._connections)
             self._established = self._established or leg.connections
         else:
             leg = self.last_request = self._trace_request(plan)
             if nic.lsp in leg.traced.outputs:  # ovn-trace does not show the SNAT of a hairpin
                 leg = simulate_verdict(self._cluster, replace(leg.plan, lb_dst=self._record.endpoint))
             self._remember(leg.connections or Tracker())
-        finding = leg.packet_diagnosis.find({UNCONFIRMED}) or leg.packet_diagnosis.of_packet
-        is_guess = finding.key in KERNEL_ROUTES and leg.flows.arrives
-        if finding.verdict in (Verdict.DELIVERED, Verdict.LEFT) or is_guess:
-            self.passed.append(leg)
-            return leg
-        if (
-            finding.verdict is Verdict.UNKNOWN
-            and leg.flows.arrives
-            and finding.key not in (PATH_UNREAD, UNCONFIRMED)
-        ):
-            self._record.finding = (
-                self._record.finding or finding
-            )  # the rest of the path may show a certain loss
-            self.passed.append(leg)
-            return leg
-        if finding.verdict is Verdict.REPLIED and not routed.packet.is_reply:
-            self.passed.append(leg)
-            return leg
-        if routed.packet.is_reply:
+        self._record_hops(leg)
+        self.passed.append(leg)
+        return leg
+
+    def _record_hops(self, leg: Leg) -> None:
+        """Record the hops of a leg without its guesses about the kernels. Raise PathEnds unless the packet arrives."""
+        record = self._record
+        hops = [hop for hop in leg.hops if hop.basis is not Basis.ASSUMED or hop.stops] or table_hops(
+            leg.traced
+        )
+        end = obstacle(hops)
+        if record.is_reply and (leg.flows.verdict is Verdict.REPLIED or (end and end.stops)):
             self.lost_reply = leg
-            advice = next(iter(leg.whole.next_steps), "")
-            finding = verdict_finding(LOST_REPLY, finding.verdict, leg.whole.cause or finding.title, advice)
-        raise PathEnds(finding=replace(finding, cause=leg.diagnosis.cause_object or finding.cause))
+            why = next((cause.title for cause in leg.end.causes), leg.end.statement.title)
+            record.reply += [*(hop for hop in hops if hop.passes), lost_reply(leg, why)]
+            raise PathEnds
+        continues = end is None or (leg.flows.arrives and end.effect is Effect.MAY_STOP)
+        record.current.extend(
+            hop.in_reply() if record.is_reply else hop for hop in hops if continues or hop is not end
+        )
+        self.exit = self.exit if record.is_reply else len(record.request)
+        if not continues:
+            raise PathEnds(end)
 
     def pass_ack(self) -> None:
         """Raise PathEnds if an ACL on TCP flags or on the conntrack state drops the third packet of the connection."""
@@ -91,25 +92,31 @@ class Legs:
             self._cluster, ack_plan(request.plan), connections=self._established or self._connections
         )
         outcome = ack.traced.outcome
-        if ack.works is not False or outcome is None or outcome.decided is None:
+        if not ack.end.is_loss or outcome is None or outcome.decided is None:
             return
         flow = outcome.decided
         if "tcp.flags" in flow.match or (
             "ct." in flow.match and ACL_OFFSET <= (flow.priority or 0) < NORTHD_PRIORITY
         ):
             advice = next_step("acl", switch=outcome.datapath).text
-            raise PathEnds(finding=verdict_finding("acl", Verdict.DROPPED, ack.flows.headline, advice))
+            raise PathEnds(
+                Hop.of(
+                    "acl",
+                    outcome.datapath,
+                    verdict_finding("acl", Verdict.DROPPED, ack.flows.headline, advice),
+                )
+            )
 
-    def _trace_request(self, plan: TracePlan) -> TraceResult:
+    def _trace_request(self, plan: TracePlan) -> Leg:
         leg = self._predicted
         if plan.packet != leg.plan.packet or leg.connections is None:
-            leg = run_trace(self._cluster, plan)
+            leg = trace_leg(self._cluster, plan)
         if not leg.traced.is_load_balanced or not leg.service_endpoints:
             return leg
         endpoint = self._record.choose(leg.service_endpoints)
-        if went_to(leg, endpoint):
+        if leg.went_to(endpoint):
             return leg
-        return run_trace(self._cluster, replace(plan, lb_dst=endpoint, through_balancer=True))
+        return trace_leg(self._cluster, replace(plan, lb_dst=endpoint, through_balancer=True))
 
     def _remember(self, connections: Tracker) -> None:
         for zone, entries in connections.copy().zones.items():
@@ -164,7 +171,7 @@ class Legs:
 
     def _resolved_mac(self, host: Host, plan: TracePlan, routed: Routed, resolution: Resolution) -> str:
         if resolution.loss:
-            raise PathEnds(finding=resolution.loss)
+            raise PathEnds(Hop.of("neighbour", host.name, resolution.loss))
         if resolution.mac:
             self.passed.append(resolution.trace)
             return resolution.mac
@@ -191,7 +198,7 @@ def ack_plan(syn: TracePlan) -> TracePlan:
     return replace(syn, packet=replace(syn.packet, tcp_flags=_TCP_ACK))
 
 
-def delivered_packet(leg: TraceResult) -> KernelPacket:
+def delivered_packet(leg: Leg) -> KernelPacket:
     """Return the packet of a trace after all translations."""
     packet = leg.plan.packet
     trace = leg.traced

@@ -1,4 +1,4 @@
-"""The record of a connection's path, and the ways in which it can end early."""
+"""The hops of a walk through the hosts, and the ways in which it can end early."""
 
 from __future__ import annotations
 
@@ -10,79 +10,72 @@ from msgspec.structs import replace
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.model import PathPart, PathStep, StepKind
+from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.verdict import Verdict
 
 
 class PathEnds(Exception):
-    """The packet is not followed further. Without a ``finding``, the rest is not checked."""
+    """The packet is not followed beyond a ``hop``. Without one, it has passed the last part that can be read."""
 
-    def __init__(self, step: PathStep | None = None, finding: Finding | None = None) -> None:
-        self.step = step
-        self.finding = finding
-
-    @classmethod
-    def by(cls, part: PathPart, place: str, brief: str, finding: Finding) -> PathEnds:
-        """Return the end for a finding, with a ``brief`` text for its row."""
-        return cls(
-            PathStep(part, place, brief, "drop" if finding.verdict is Verdict.DROPPED else "doubt"), finding
-        )
+    def __init__(self, hop: Hop | None = None) -> None:
+        self.hop = hop
 
     @classmethod
-    def unread(cls, part: PathPart, place: str, why: str) -> PathEnds:
+    def unread(cls, part: str, place: str, why: str) -> PathEnds:
         """Return the end at a part inside the cluster that cannot be followed."""
-        return cls(PathStep(part, place, why, "unread"))
-
-
-class LeavesCluster(PathEnds):
-    """The packet has passed the last part that can be read."""
+        return cls(Hop(part, place, why, Effect.NOT_READ))
 
 
 class PathRecord:
-    """The steps of one connection. Where it can go to several ``endpoints``, it goes to ``endpoint`` or the first."""
+    """The hops of one connection. Where it can go to several ``endpoints``, it goes to ``endpoint`` or the first."""
 
     def __init__(self, endpoint: str = "", expected: Sequence[str] = ()) -> None:
         self.expected = expected  # the endpoints that the Service has
-        self.steps: list[PathStep] = []
+        self.request: list[Hop] = []
+        self.reply: list[Hop] = []
         self.tunnels: set[tuple[str, str]] = set()  # the sending and the receiving node of each
         self.endpoint = endpoint
         self.endpoints: Sequence[str] = ()
-        self.finding: Finding | None = None
         self.detour = ""  # a sentence on an unusual translation, which may explain a later loss
         self.is_reply = False
         self.has_ended_early = False
-        self.leaves_cluster = False  # or enters the guest of a VM
+
+    @property
+    def hops(self) -> list[Hop]:
+        return self.request + self.reply
+
+    @property
+    def current(self) -> list[Hop]:
+        """The hops of the packet that is being followed."""
+        return self.reply if self.is_reply else self.request
+
+    @property
+    def finding(self) -> Finding | None:
+        """The fault that stops a packet, or may."""
+        hop = obstacle(hop for hop in self.hops if hop.finding)
+        return hop.finding if hop else None
 
     @property
     def is_whole(self) -> bool:
-        """Whether each part was read, and the reply reaches the client's socket."""
-        return not (self.leaves_cluster or self.finding or self.gap)
+        """Whether each part was read, and passes the packets."""
+        return not (self.has_ended_early or obstacle(self.hops))
 
-    @property
-    def gap(self) -> Finding | None:
-        """The verdict that a part inside the cluster was left out."""
-        for step in self.steps:
-            if step.kind == "unread":
-                title = tr("{name}: {text}", name=step.place, text=step.text)
-                return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, place=step.place)
-        if self.has_ended_early:
-            return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, tr("The path was not read to its end."))
-        return None
+    def add(self, part: str, place: str, text: str, effect: Effect = Effect.PASSES) -> None:
+        """Add a hop that was read."""
+        self.current.append(Hop(part, place, text, effect))
 
-    def add(self, part: PathPart, place: str, text: str, kind: StepKind = "plain") -> None:
-        """Add a step once. Of the reply, only the unusual ones count."""
-        step = PathStep(part, place, text, kind)
-        if step not in self.steps and not (self.is_reply and kind in ("plain", "rewrite")):
-            self.steps.append(step)
+    def assume(self, part: str, place: str, text: str) -> None:
+        """Add a part that cannot be read, and is taken to pass the packet."""
+        self.current.append(Hop(part, place, text, basis=Basis.ASSUMED))
 
     def add_wire(self) -> None:
         """Add that the packet passes the physical network between two nodes."""
-        self.add("wire", "", tr("not tested between the nodes; --probe tests it"), "untested")
+        self.assume("wire", "", tr("not tested between the nodes; --probe tests it"))
 
     def choose(self, endpoints: Sequence[str]) -> str:
         """Return the ``ADDRESS:PORT`` that this connection is balanced to."""
@@ -93,39 +86,23 @@ class PathRecord:
             self.endpoint = chosen
         return chosen
 
-    def insert(self, index: int, other: PathRecord) -> None:
-        """Insert the record of an earlier part of the path. If that loses the request, the later steps are removed."""
-        loss = other.finding
-        is_first_loss = loss is not None and loss.verdict is Verdict.DROPPED and not other.is_reply
-        later = [] if is_first_loss else self.steps[index:]
-        self.steps = list(dict.fromkeys((*self.steps[:index], *other.steps, *later)))
-        self.tunnels |= other.tunnels
-        self.has_ended_early |= other.has_ended_early
-        if loss and (is_first_loss or self.finding is None or self.finding.verdict is Verdict.UNKNOWN):
-            self.finding = loss
-
     @contextmanager
     def until_end(self) -> Iterator[None]:
-        """Record where the block ends the path. A certain loss is not replaced."""
+        """Record the hop at which the block ends the path."""
         try:
             yield
-        except LeavesCluster:
-            self.leaves_cluster = True
         except PathEnds as end:
             self.has_ended_early = True
-            if end.step and end.step not in self.steps:
-                self.steps.append(end.step)
-            if end.finding and not (self.finding and self.finding.verdict is Verdict.DROPPED):
-                self.finding = _of_reply(end.finding) if self.is_reply else end.finding
-                if self.detour:
-                    self.finding = replace(self.finding, title=join(" ", (self.finding.title, self.detour)))
+            if hop := end.hop:
+                hop = _retitled(hop, "", self.detour) if self.detour else hop
+                self.current.append(hop.in_reply() if self.is_reply else hop)
 
 
-def _of_reply(finding: Finding) -> Finding:
-    title = tr("The reply may be lost. {why}", why=finding.title)
-    if finding.verdict is Verdict.DROPPED:
-        title = tr("Reply lost: {reason}", reason=finding.title)
-    return replace(finding, title=title, facts={**finding.facts, "is_reply": True})
+def _retitled(hop: Hop, before: str, after: str, **facts: object) -> Hop:
+    if hop.finding is None:
+        return hop
+    title = join(" ", filter(None, (before, hop.finding.title, after)))
+    return replace(hop, finding=replace(hop.finding, title=title, facts={**hop.finding.facts, **facts}))
 
 
 @contextmanager
@@ -134,23 +111,19 @@ def noting(sentence: str, **facts: object) -> Iterator[None]:
     try:
         yield
     except PathEnds as end:
-        if end.finding:
-            title = join(" ", (sentence, end.finding.title))
-            end.finding = replace(end.finding, title=title, facts={**end.finding.facts, **facts})
+        end.hop = end.hop and _retitled(end.hop, sentence, "", **facts)
         raise
 
 
 @contextmanager
-def reading(part: PathPart, place: str) -> Iterator[None]:
+def reading(part: str, place: str) -> Iterator[None]:
     """End the path if a read in the block fails."""
     try:
         yield
     except KoError as failure:
         error = UnreadError.of(failure, place)
-        step = PathStep(part, place, tr("not read: {why}", why=error.what), "unread")
         title = error.what
         if not isinstance(failure, NoDestinationMacError):  # that concerns the next hop, and not this place
             title = tr("{name} could not be read: {why}", name=place, why=title)
-        raise PathEnds(
-            step, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, place=place)
-        ) from None
+        finding = verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, place=place)
+        raise PathEnds(Hop.unread(part, place, finding, tr("not read: {why}", why=error.what))) from None

@@ -11,18 +11,21 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.names.lookup import find_source
-from ko_tui.backend.paths.trace.external_arp import with_external_arp
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.connection.external_arp import check_external_arp
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.recording import checked_replay
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_whole_path
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, plan_between
-from ko_tui.backend.paths.trace.recorded import checked_replay, has_whole_path, recorded_connection
+from ko_tui.backend.paths.trace.recorded import has_whole_path, recorded_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import (
     LostAtGatewayError,
     NoCommonFamilyError,
     NoLocalEndpointError,
 )
-from ko_tui.backend.paths.trace.whole import trace_whole_path, with_address_resolution, with_return_path
 from ko_tui.errors import KoError
 
 VERDICT_ERRORS = (NoDestinationMacError, LostAtGatewayError, NoLocalEndpointError, NoCommonFamilyError)
@@ -31,23 +34,37 @@ _PARALLEL = 5  # connections
 
 
 def complete_connection(
-    cluster: Cluster, trace: TraceResult, *, cancel: Cancel | None, ovn_only: bool = False
-) -> TraceResult:
+    cluster: Cluster, trace: Connection, *, cancel: Cancel | None, ovn_only: bool = False
+) -> Connection:
     """Return the trace of a request with its reply, and with the kernels and the OpenFlow on its path."""
     if ovn_only or not has_whole_path(cluster, trace.plan):
-        trace = with_return_path(cluster, trace, cancel=cancel)
-    else:
-        from ko_tui.backend.paths.connection.verdict import with_reply_and_kernels  # loads many parsers
+        return check_external_arp(cluster, trace_reply(cluster, trace, cancel=cancel))
+    recording = recorded_connection(cluster, trace.plan)
+    trace = read_whole_path(cluster, trace, cancel)
+    return check_external_arp(cluster, checked_replay(trace, recording) if recording else trace)
 
-        recording = recorded_connection(cluster, trace.plan)
-        trace = with_reply_and_kernels(cluster, trace, cancel)
-        trace = checked_replay(trace, recording) if recording else trace
-    return with_external_arp(cluster, trace if trace.flows.steps else with_address_resolution(cluster, trace))
+
+def read_whole_path(cluster: Cluster, trace: Connection, cancel: Cancel | None) -> Connection:
+    """Return the trace of a request with its reply, and with the hops on the hosts if these can be read."""
+    from ko_tui.backend.paths.connection.host_reads import can_read_path, walk_hosts  # loads many parsers
+
+    reads_kernels = can_read_path(cluster, trace.plan)
+    trace = trace_reply(cluster, trace, cancel=cancel, reads_kernels=reads_kernels)
+    return walk_hosts(cluster, trace) if reads_kernels else trace
+
+
+def recorded_failure(cluster: Cluster, request: TraceRequest) -> Connection | None:
+    """Return the replay of a connection whose path or packets failed when it was saved; None for any other."""
+    plan = None if cluster.live else read_or(None, make_plan, cluster, request)
+    recording = recorded_connection(cluster, plan) if plan else None
+    if not (plan and recording and recording.has_failed):
+        return None
+    return complete_connection(cluster, trace_whole_path(cluster, plan), cancel=None)
 
 
 def follow_connections(
     cluster: Cluster, requests: Sequence[TraceRequest], cancel: Cancel | None, unowned: Collection[str] = ()
-) -> list[TraceResult | KoError]:
+) -> list[Connection | KoError]:
     """Return the whole connection or the error of each request. Raises only when cancelled.
 
     The ``unowned`` addresses belong to no pod or Service, which saves the search for one.
@@ -56,7 +73,7 @@ def follow_connections(
     follow = partial(_follow, cluster, cancel)
     if not cluster.live:
         return [follow(make(request)) for request in requests]
-    from ko_tui.backend.paths.connection.verdict import prefetch_connections  # loads many parsers
+    from ko_tui.backend.paths.connection.host_reads import prefetch_connections  # loads many parsers
 
     with ContextPool(_PARALLEL, thread_name_prefix="ko-connection") as pool:  # a trace waits for cluster.pool
         plans = list(pool.map(make, requests))
@@ -74,7 +91,7 @@ def _plan(cluster: Cluster, unowned: Collection[str], request: TraceRequest) -> 
         return error
 
 
-def _follow(cluster: Cluster, cancel: Cancel | None, plan: TracePlan | KoError) -> TraceResult | KoError:
+def _follow(cluster: Cluster, cancel: Cancel | None, plan: TracePlan | KoError) -> Connection | KoError:
     check_cancelled()
     if isinstance(plan, KoError):
         return plan

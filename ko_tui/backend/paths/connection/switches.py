@@ -24,14 +24,14 @@ from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting,
 from ko_tui.backend.paths.connection.tunnels import pass_tunnel, read_tunnel_bridge
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.ofproto import may_take_equal_flow, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, is_foreign, read_lookups
 from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, plural, tr
-from ko_tui.ovn.explain.model import PathStep
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED
@@ -49,7 +49,13 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
     """Add to the record of each walk what the nodes do with its packets. The traces on a node share their execs."""
     if may_differ_from_nodes(cluster):  # a current flow would look as if it had been added by hand
         for walk in walks:
-            walk.record.has_ended_early = True
+            walk.record.request.append(
+                Hop.unread(
+                    "openflow",
+                    "",
+                    verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, tr("The path was not read to its end.")),
+                )
+            )
         return
     legs = [leg for walk in walks for leg in _traceable(walk)]
     traces = [partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0) for leg in legs]
@@ -62,7 +68,7 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> None:
     _check_translated_reply(walks, list(zip(legs, outcomes, strict=False)))
 
 
-def unconfirmed_by_openflow(cluster: Cluster, lost: TraceResult) -> Finding | None:
+def unconfirmed_by_openflow(cluster: Cluster, lost: Leg) -> Finding | None:
     """Return a doubt if the logical flows drop a packet, and the nodes' OpenFlow delivers it or cannot be read."""
     if lost.flows.verdict is not Verdict.DROPPED or not (
         lost.diagnosis.is_by_flows and lost.plan.source.node
@@ -81,18 +87,18 @@ def unconfirmed_by_openflow(cluster: Cluster, lost: TraceResult) -> Finding | No
     return unconfirmed_drop(why, tr("List the lookups with --ovs."))
 
 
-def _traceable(walk: Walk) -> list[TraceResult]:
+def _traceable(walk: Walk) -> list[Leg]:
     """Leave out what ofproto/trace cannot follow: ND, which ovn-controller answers, and the flows of a hairpin."""
     legs = (leg for leg in walk.legs.passed if leg.plan.packet.protocol is not Protocol.ND_NS)
     return [leg for leg in legs if leg.plan.source.node and leg.plan.packet.inport not in leg.traced.outputs]
 
 
-def _receivers(leg: TraceResult) -> Sequence[str]:
+def _receivers(leg: Leg) -> Sequence[str]:
     """Return the ports that get the packet, or OVN's own reply to it."""
     return leg.traced.outputs or [leg.plan.packet.inport]
 
 
-def _check_walk(walk: Walk, traces: Sequence[tuple[TraceResult, DatapathTrace | KoError]]) -> None:
+def _check_walk(walk: Walk, traces: Sequence[tuple[Leg, DatapathTrace | KoError]]) -> None:
     record = PathRecord()
     nodes: dict[str, None] = {}
     for leg, outcome in traces:
@@ -104,16 +110,24 @@ def _check_walk(walk: Walk, traces: Sequence[tuple[TraceResult, DatapathTrace | 
     if traces and not record.has_ended_early:
         with record.until_end():
             _check_reply_from_outside(walk, record)
-    record.steps = [step for step in record.steps if step.kind != "plain"]
+    hops = [hop for hop in record.request if not hop.is_routine]
     if nodes and not record.has_ended_early:
-        text = plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes")
-        record.steps.insert(0, PathStep("openflow", "", text))
-    walk.record.insert(walk.steps_before, record)
+        hops.insert(
+            0, Hop("openflow", "", plural(len(nodes), "agrees on {count} node", "agrees on {count} nodes"))
+        )
+    whole = walk.record
+    if any(hop.stops for hop in hops):  # the packet does not reach the later hops
+        whole.request[walk.legs.exit :] = hops
+        whole.reply.clear()
+    else:
+        whole.request[walk.legs.exit : walk.legs.exit] = hops
+        whole.reply[-1:-1] = record.reply
+    whole.tunnels |= record.tunnels
     if _ends_on_first_node(walk, record):
-        walk.steps_before += len(record.steps)
+        walk.entry = walk.legs.exit + len(hops)
 
 
-def _check_translated_reply(walks: Sequence[Walk], traces: Sequence[tuple[TraceResult, object]]) -> None:
+def _check_translated_reply(walks: Sequence[Walk], traces: Sequence[tuple[Leg, object]]) -> None:
     """Check one reply with the Service's address as its source, for all endpoints. ofproto/trace cannot undo a NAT."""
     replies = [
         (leg, trace)
@@ -131,10 +145,10 @@ def _check_translated_reply(walks: Sequence[Walk], traces: Sequence[tuple[TraceR
     with record.until_end(), reading("openflow", f"node/{trace.passes[-1].node}"):
         _repeat_last_pass(leg, trace)
     for walk in walks:
-        walk.record.insert(len(walk.record.steps), record)
+        walk.record.reply += record.reply
 
 
-def _repeat_last_pass(leg: TraceResult, trace: DatapathTrace) -> None:
+def _repeat_last_pass(leg: Leg, trace: DatapathTrace) -> None:
     """Raise PathEnds if a foreign flow drops a reply after conntrack has restored its source."""
     last = trace.passes[-1]
     restoring = [lookup.rule.table for lookup in last.lookups if lookup.stage == "ls_out_pre_stateful"]
@@ -148,8 +162,8 @@ def _repeat_last_pass(leg: TraceResult, trace: DatapathTrace) -> None:
     if restoring and is_foreign_drop and lookups[-1].rule.table > restoring[-1]:
         dropped = replace(last, lookups=lookups, end="dropped")
         ends = tr("dropped")
-        raise PathEnds.by(
-            "openflow", f"node/{last.node}", ends, _difference(leg, DatapathTrace([dropped]), ends)
+        raise PathEnds(
+            Hop.of("openflow", f"node/{last.node}", _difference(leg, DatapathTrace([dropped]), ends), ends)
         )
 
 
@@ -180,7 +194,7 @@ def _ends_on_first_node(walk: Walk, record: PathRecord) -> bool:
     return record.finding.facts.get("node") == request.plan.source.node
 
 
-def _check_leg(leg: TraceResult, trace: DatapathTrace | KoError, record: PathRecord) -> DatapathTrace:
+def _check_leg(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) -> DatapathTrace:
     if isinstance(trace, KoError):
         raise trace
     if trace.passes[-1].no_neighbour:
@@ -200,7 +214,7 @@ def _check_leg(leg: TraceResult, trace: DatapathTrace | KoError, record: PathRec
     return trace
 
 
-def _check_ack(leg: TraceResult) -> None:
+def _check_ack(leg: Leg) -> None:
     """Look only for foreign flows. The logical ones depend on conntrack, and the simulator has passed them."""
     trace = trace_datapath(leg.model.cluster, leg, seconds=SECONDS)
     if any(is_foreign(lookup) and "tcp_flags" in lookup.rule.match for lookup in trace.passes[-1].lookups):
@@ -208,7 +222,7 @@ def _check_ack(leg: TraceResult) -> None:
             _check_end(leg, trace)
 
 
-def _pass_veth(leg: TraceResult, node: str, port: str, direction: Direction) -> None:
+def _pass_veth(leg: Leg, node: str, port: str, direction: Direction) -> None:
     interface = bridge(leg.model, node).by_port.get(port)
     if interface and interface.kind in ("", "system"):
         pass_device(
@@ -220,7 +234,7 @@ def _pass_veth(leg: TraceResult, node: str, port: str, direction: Direction) -> 
         )
 
 
-def _sent_packet(leg: TraceResult) -> KernelPacket:
+def _sent_packet(leg: Leg) -> KernelPacket:
     sent = leg.plan.packet
     return replace(
         delivered_packet(leg),
@@ -231,7 +245,7 @@ def _sent_packet(leg: TraceResult) -> KernelPacket:
     )
 
 
-def _check_end(leg: TraceResult, trace: DatapathTrace) -> None:
+def _check_end(leg: Leg, trace: DatapathTrace) -> None:
     """Judge by where the packet ends: other flows may lead to the same port."""
     last = trace.passes[-1]
     place = f"node/{last.node}"
@@ -241,19 +255,19 @@ def _check_end(leg: TraceResult, trace: DatapathTrace) -> None:
     if (arrives and not changes) or (is_on_provider_bridge and leg.traced.goes_to_physical_network):
         return
     if is_on_provider_bridge:
-        raise PathEnds(PathStep("openflow", place, tr("continues on the physical network"), "unread"))
+        raise PathEnds.unread("openflow", place, tr("continues on the physical network"))
     if may_take_equal_flow(leg, trace):
         raise PathEnds.unread("openflow", place, trace.summary)
     if not (changes or _is_certain(leg, trace)):
         why = next(iter(trace.notes), tr("it depends on conntrack or on a hash"))
-        raise PathEnds(PathStep("openflow", place, tr("not read: {why}", why=why), "unread"))
+        raise PathEnds.unread("openflow", place, tr("not read: {why}", why=why))
     if why := why_outdated(leg, trace):
         raise PathEnds.unread("openflow", place, why)
     ends = tr("the packet is changed to {fields}", fields=changes) if changes else last.end_text
-    raise PathEnds.by("openflow", place, ends, _difference(leg, trace, ends))
+    raise PathEnds(Hop.of("openflow", place, _difference(leg, trace, ends), ends))
 
 
-def _difference(leg: TraceResult, trace: DatapathTrace, ends: str) -> Finding:
+def _difference(leg: Leg, trace: DatapathTrace, ends: str) -> Finding:
     """Return the verdict on a packet that ends elsewhere than its logical trace, with its cause."""
     last = trace.passes[-1]
     title = tr("Node {node} does not follow the logical flows: {ends}.", node=last.node, ends=ends)
@@ -261,7 +275,7 @@ def _difference(leg: TraceResult, trace: DatapathTrace, ends: str) -> Finding:
     detail = "".join(trace.notes[:1]) if last.end == "tunnel" else describe_culprit(last.lookups)
     if last.end == "dropped" and any(map(is_foreign, last.lookups[-1:])):
         title = tr("Dropped on {node} by an OpenFlow flow that OVN did not create.", node=last.node)
-    known = leg.packet_diagnosis.of_packet
+    known = leg.end.statement
     if not detail and is_of_problem(known) and known.object == last.node:
         title = join(" ", (known.title, title))
         return verdict_finding(known.key, verdict, title, known.next_step, node=last.node)
@@ -284,7 +298,7 @@ def _advice(trace: DatapathTrace) -> str:
     return next((finding.next_step for finding in trace.findings), tr("List the lookups with --ovs."))
 
 
-def _is_certain(leg: TraceResult, trace: DatapathTrace) -> bool:
+def _is_certain(leg: Leg, trace: DatapathTrace) -> bool:
     """Return whether another end is a fault, and not a result of the NAT that ofproto/trace cannot repeat."""
     if leg.has_migrating_end and trace.passes[-1].end != "delivered":
         return False
@@ -305,7 +319,7 @@ def _is_certain(leg: TraceResult, trace: DatapathTrace) -> bool:
     )
 
 
-def _changed_fields(leg: TraceResult, trace: DatapathTrace) -> str:
+def _changed_fields(leg: Leg, trace: DatapathTrace) -> str:
     """Return the addresses and ports that the switch gives a value which they have nowhere in the logical trace."""
     sent = trace.passes[-1].sent
     changes = []

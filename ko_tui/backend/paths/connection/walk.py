@@ -17,13 +17,15 @@ from ko_tui.backend.paths.connection.expectations import check_exit, check_trans
 from ko_tui.backend.paths.connection.hosts import Host, Hosts
 from ko_tui.backend.paths.connection.kernel import Routed
 from ko_tui.backend.paths.connection.legs import Legs, delivered_packet
-from ko_tui.backend.paths.connection.record import LeavesCluster, PathEnds, PathRecord, noting, reading
+from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
 from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.hops import Hop
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.model import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.linux.routing import Route
 from ko_tui.ovn.packet import DEFAULT_TTL, split_port
@@ -35,15 +37,15 @@ MAX_HOPS = 6  # ends a routing loop
 class Walk:
     """One connection, to one endpoint if it is balanced. ``predicted`` is its trace from the databases alone.
 
-    ``steps_before`` is the number of steps before the last part of the request in OVN.
+    ``entry`` is the number of hops before the last part of the request in OVN.
     """
 
-    def __init__(self, predicted: TraceResult, endpoint: str) -> None:
+    def __init__(self, predicted: Leg, endpoint: str) -> None:
         self._model = predicted.model
         self._plan = predicted.plan
         self.record = PathRecord(endpoint, predicted.service_endpoints)
         self.legs = Legs(predicted, self.record)
-        self.steps_before = 0
+        self.entry = 0
         self.server = ""
         self.exit: Host | None = None  # the node or gateway by which the request leaves the cluster
         self._gateways: set[str] = set()  # pods that forward to a physical network
@@ -61,6 +63,7 @@ class Walk:
             receiver, reply = self._carry(*self._reply(server, request.reply()))
             if receiver is not client or reply.origin != self._request.target:
                 raise faults.WRONG_REPLY.at(receiver.name, source=reply.origin, expected=self._request.target)
+            self.record.reply.append(Hop("socket", client.name))
             self.record.is_reply = False
             with noting(tr(faults.AFTER_SYN), is_after_syn=True):
                 self._hosts.pass_ack()
@@ -74,10 +77,12 @@ class Walk:
         place = self._plan.source.display_key
         try:
             if installed_proxy(self._model.cluster) is ServiceProxy.CILIUM:
-                self.record.add("firewall", place, tr("the eBPF maps of Cilium were not read"), "unread")
+                self.record.add(
+                    "firewall", place, tr("the eBPF maps of Cilium were not read"), Effect.NOT_READ
+                )
         except KoError as error:
             why = UnreadError.of(error, "DaemonSet").what
-            self.record.add("firewall", place, tr("not checked for Cilium: {why}", why=why), "unread")
+            self.record.add("firewall", place, tr("not checked for Cilium: {why}", why=why), Effect.NOT_READ)
 
     def _start(self, client: Host) -> tuple[Host, Routed]:
         source = self._plan.source
@@ -104,7 +109,7 @@ class Walk:
             why = tr("its route on the physical network is unknown")
             raise PathEnds.unread("wire", packet.destination, why)
         if packet.is_reply:
-            raise LeavesCluster
+            raise PathEnds
         nic = Endpoint("address", packet.destination, ips=(packet.destination,), lsp=localnet, mac=mac)
         host = self._hosts.of(nic)
         return host, host.receive(packet, nic, mac)
@@ -146,7 +151,7 @@ class Walk:
 
     def _through_ovn(self, host: Host, nic: Endpoint, routed: Routed) -> tuple[Host, Routed]:
         if not routed.packet.is_reply:
-            self.steps_before = len(self.record.steps)
+            self.entry = len(self.record.request)
         leg = self.legs.trace(host, nic, routed)
         _check_ttl(host, leg)
         if leg.flows.verdict is Verdict.REPLIED:
@@ -157,9 +162,7 @@ class Walk:
         if len(ports) != 1:
             raise PathEnds.unread("route", "OVN", tr("it is flooded to {count} ports", count=len(ports)))
         if leg.traced.goes_to_physical_network:
-            if routed.packet.is_reply and self._is_in_cluster(routed.packet):
-                self.legs.lost_reply = leg
-            self._keep_diversion(leg)
+            self._check_diversion(leg)
             return self._outside(delivered_packet(leg), ports[0], leg.traced.last_packet.get("eth.dst", ""))
         destination = leg.plan.destination
         is_known = destination.lsp == ports[0] and destination.kind != "node"
@@ -171,11 +174,11 @@ class Walk:
             self._gateways.add(host.name)
         return host, host.receive(delivered_packet(leg), receiver, leg.traced.last_packet.get("eth.dst", ""))
 
-    def _keep_diversion(self, leg: TraceResult) -> None:
+    def _check_diversion(self, leg: Leg) -> None:
         """Name the route that sends a request out of the cluster, since its path cannot be read from there."""
-        finding = leg.packet_diagnosis.of_packet
-        if finding.key in ("rerouted_out", UNTRANSLATED) and not (leg.traced.is_reply or self.record.finding):
-            self.record.finding = replace(finding, verdict=Verdict.UNKNOWN, severity=Severity.UNKNOWN)
+        finding = leg.end.statement
+        if finding.key in ("rerouted_out", UNTRANSLATED) and not leg.traced.is_reply:
+            self.record.request.append(Hop.unread("wire", "", replace(finding, severity=Severity.UNKNOWN)))
 
     def _by_network(self, host: Host, routed: Routed) -> tuple[Host, Routed]:
         """Follow a packet that leaves by a device outside of OVN, to another node."""
@@ -196,7 +199,7 @@ class Walk:
             leg = self.legs.last_request
             if leg and source != delivered_packet(leg).source:
                 raise faults.FOREIGN_SOURCE.at(host.name, address=source)
-            raise LeavesCluster  # the reply may return by another node
+            raise PathEnds  # the reply may return by another node
         self.exit = host
         return outside
 
@@ -207,7 +210,7 @@ class Walk:
                 self.record.add("socket", server.name, accept(server.kernel, request, self._plan.service))
 
 
-def _check_ttl(host: Host, leg: TraceResult) -> None:
+def _check_ttl(host: Host, leg: Leg) -> None:
     if host.kernel and not host.is_node and leg.plan.packet.family == 4:
         ttl = host.kernel.stack.default_ttl()
         if ttl <= DEFAULT_TTL - int(leg.traced.last_packet.get("ip.ttl", DEFAULT_TTL)):
@@ -221,7 +224,7 @@ def _by_route(fault: faults.Fault, host: Host, routed: Routed) -> PathEnds:
     )
 
 
-def _first_packet(predicted: TraceResult, record: PathRecord) -> KernelPacket:
+def _first_packet(predicted: Leg, record: PathRecord) -> KernelPacket:
     """Return the request of the client's socket. Cilium and session affinity are taken to send it to an endpoint."""
     plan = predicted.plan
     packet = plan.packet

@@ -20,7 +20,7 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Waypoint
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import MISROUTED, REMOTE, UNBOUND, UNCONNECTED, Block, Outcome, Trace
@@ -184,7 +184,7 @@ def place_on_nodes(trace: TracedPacket, model: Model) -> ExplainedTrace:
     return replace(flows, nodes=nodes, is_underlay=is_underlay, hops=_with_copies(flows.hops, copies))
 
 
-def _with_copies(hops: list[Hop], nodes: Sequence[str]) -> list[Hop]:
+def _with_copies(hops: list[Waypoint], nodes: Sequence[str]) -> list[Waypoint]:
     if not nodes or not hops:
         return hops
     note = tr("a copy also goes to {nodes} while the VM is migrated", nodes=text_for("join.list").join(nodes))

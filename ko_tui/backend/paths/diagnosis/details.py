@@ -13,19 +13,20 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem, noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names
+from ko_tui.backend.model.outcome import is_blocked_by_policy
 from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.diagnosis.field_to_change import field_to_change
-from ko_tui.backend.paths.diagnosis.install_rules import TO_PROXY
-from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.next_steps import next_step, steps_by_flows
 from ko_tui.backend.paths.diagnosis.routing_subjects import routing_difference
-from ko_tui.backend.paths.diagnosis.rules import decide
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.diagnosis.unused_balancers import balancer_cause
 from ko_tui.backend.paths.diagnosis.unused_rows import WOULD_REROUTE, invalid_rule_notes
+from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.explain.model import Basis, Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 
@@ -33,12 +34,14 @@ TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway
 _LISTINGS = frozenset({"acl", "own_hop", "policy", "private_subnet", "route"})  # the keys of next steps
 
 
-def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str] = ()) -> Diagnosis:
-    """Return the diagnosis of a packet with its cause and next steps.
+def diagnose_in_detail(
+    trace: TracedPacket, model: Model, decision: Diagnosis, fix_args: Sequence[str] = ()
+) -> tuple[Diagnosis, Finding | None]:
+    """Return a diagnosis with cause and next steps, and the note on a wrong row that changes the packet's way.
 
     ``fix_args`` are the arguments of ``ko-tui fix`` for this packet; without them, that command is not suggested.
     """
-    decision, unread = decide(trace, model)
+    unread = _shown_notes(trace, decision.notes)
     cause = drift = difference = None
     route_notes: list[Finding] = []
     with noting_unread(unread, N_("Deciding rule")):
@@ -64,40 +67,44 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
         steps = _with_object_step(steps, trace, cause.cause, fix_args)
     if difference is not None:
         steps = [NextStep(difference.key, difference.next_step), *steps]
-    findings = (
-        *filter(None, [difference, drift]),
-        *route_notes,
-        *decision.findings,
-        *_engine_notes(trace),
-        *unread,
-        *(() if decision.deciding.key == STALE else doubts(model.cluster)),
-    )
-    causes = (cause,) if cause is not None and cause.title else ()
-    advice = tuple(with_cluster_options(step, model) for step in steps)
-    return _led_by_fault(trace, Diagnosis(findings, causes, advice, difference))
+    stale = () if decision.deciding.key == STALE else doubts(model.cluster)
+    notes = (*filter(None, [difference, drift]), *route_notes, *unread, *stale)
+    return Diagnosis(
+        replace(attributed(decision.hop, cause, trace), next_steps=tuple(steps)), notes
+    ), difference
 
 
-def _led_by_fault(trace: TracedPacket, diagnosis: Diagnosis) -> Diagnosis:
-    """Return the diagnosis of a packet that passes OVN by an unintended path, with the fault as its verdict."""
-    if not trace.flows.arrives or diagnosis.verdict in (Verdict.DROPPED, Verdict.PARTLY):
-        return diagnosis
+def attributed(hop: Hop, cause: Finding | None, trace: TracedPacket) -> Hop:
+    """Return a hop with the object that owns its flow. It blocks on purpose if that is a policy, and is current."""
+    cause = cause if cause and cause.title else None
+    owner = (cause and cause.cause) or hop.statement.cause
+    effect = hop.effect
+    is_outdated = cause and (is_of_problem(cause) or cause.key == "acl_removed")
+    if hop.stops and not is_outdated and is_blocked_by_policy(hop.statement.key, owner):
+        effect = Effect.BLOCKS
+    elif hop.statement.verdict is Verdict.CONTROLLER and owner and trace.destination.kind != "address":
+        effect = Effect.STOPS  # its next hop is from a route for other destinations
+    return replace(hop, effect=effect, causes=(cause,) if cause else ())
+
+
+def unintended_way(trace: TracedPacket, diagnosis: Diagnosis, difference: Finding | None) -> Hop | None:
+    """Return the doubt about a packet that passes OVN by another way than the objects specify."""
+    hop = diagnosis.hop
+    if not trace.flows.arrives or hop.is_loss:
+        return None
     fault = next((note for note in diagnosis.notes if note.facts.get(WOULD_REROUTE)), None)
-    if fault and diagnosis.verdict is not Verdict.DELIVERED and diagnosis.deciding.key != TO_PROXY:
+    if fault and diagnosis.verdict is not Verdict.DELIVERED:
         title = tr("{fault} Without it: {result}", fault=fault.title, result=diagnosis.headline)
-    elif trace.has_undefined_path:
-        if diagnosis.verdict is Verdict.UNKNOWN and is_of_problem(diagnosis.deciding):
-            return diagnosis  # it already names a fault, such as a learned route
-        undefined = warning_note("undefined_path", tr("Rules of equal priority give it different results."))
-        fault = diagnosis.network_difference or undefined
-        title = fault.title
-    else:
-        return diagnosis
-    others = (finding for finding in diagnosis.findings if finding is not fault)
-    return replace(
-        diagnosis,
-        findings=(replace(fault, title=title, verdict=Verdict.UNKNOWN), *others),
-        next_steps=tuple(step for step in diagnosis.next_steps if step.key == fault.key),
-    )
+        return Hop.of("router", fault.object, replace(fault, title=title, verdict=Verdict.UNKNOWN))
+    if trace.has_undefined_path and (hop.passes or not is_of_problem(diagnosis.deciding)):
+        fault = difference or warning_note(
+            "undefined_path", tr("Rules of equal priority give it different results.")
+        )
+        return Hop.of("router", fault.object, replace(fault, verdict=Verdict.UNKNOWN))
+    may_differ = any("difference" in note.facts or note.key == "unread" for note in diagnosis.findings)
+    if hop.effect is Effect.LEAVES and may_differ:  # a host may make up for a missing translation or route
+        return replace(hop, effect=Effect.MAY_STOP, basis=Basis.ASSUMED)
+    return None
 
 
 def _with_own_steps(
@@ -120,12 +127,6 @@ def _with_field(
         NextStep(field.key, field.next_step),
         *(step for step in steps if step.key not in _LISTINGS),
     ]
-
-
-def with_cluster_options(step: NextStep, model: Model) -> NextStep:
-    """Return a step whose commands have the options, such as ``--context``, that select the traced cluster."""
-    add_options = model.cluster.options.add_cluster_flags_to_advice
-    return NextStep(step.key, add_options(step.text))
 
 
 def _unused_row_notes(
@@ -151,18 +152,22 @@ def _problem_key(route: UnusedRoute) -> str:
     return BfdDown.key if route.why == "bfd" else DeadRoute.key
 
 
-def _engine_notes(trace: TracedPacket) -> Sequence[Finding]:
-    """Return the notes of the trace itself. The tunnel to a gateway is shown if the nodes are known."""
-    notes = trace.observed.notes
-    if trace.unresolved_hop:  # the dropped copies are those of the ARP or ND request
-        notes = tuple(note for note in notes if note.key != "drops")
-    if trace.flows.nodes or not trace.source.node:  # a packet from outside enters at the gateway
-        return [note for note in notes if note.key != TUNNEL_NOT_SHOWN]
-    return notes
+def _shown_notes(trace: TracedPacket, notes: Sequence[Finding]) -> list[Finding]:
+    """Return the notes that still hold. The tunnel to a gateway is shown if the nodes are known."""
+    hidden = {
+        "drops": trace.unresolved_hop,  # the dropped copies are those of the ARP or ND request
+        TUNNEL_NOT_SHOWN: trace.flows.nodes
+        or not trace.source.node,  # from outside, it enters at the gateway
+    }
+    return [note for note in notes if not hidden.get(note.key)]
 
 
 def _next_steps(trace: TracedPacket, model: Model, decision: Diagnosis) -> list[NextStep]:
-    steps = [NextStep(finding.key, finding.next_step) for finding in decision.findings if finding.next_step]
+    steps = [
+        NextStep(finding.key, finding.next_step)
+        for finding in decision.findings
+        if finding.next_step and finding.key != "unread"
+    ]
     is_open = decision.verdict in (Verdict.LEFT, Verdict.UNKNOWN) or decision.deciding.key == "passes_gateway"
     if decision.is_by_flows or (is_open and not steps):
         names = known_names(model.cluster, trace.source, trace.destination)

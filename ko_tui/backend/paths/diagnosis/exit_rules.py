@@ -39,10 +39,7 @@ def no_gateway_node(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def diverted_from_node(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report a policy route that outranks Kube-OVN's own route to a node, and leads to a physical network.
-
-    If the detour takes too many recirculations, these decide the verdict.
-    """
+    """Report a policy route that outranks Kube-OVN's own route to a node, and leads to a physical network."""
     if not trace.goes_to_physical_network or trace.source.lsp in trace.outputs:
         return None
     router, port = _external_router_port(trace, model)
@@ -52,16 +49,20 @@ def diverted_from_node(trace: TracedPacket, model: Model) -> Finding | None:
     receiver = known_receiver(model, trace.destination, trace.last_address())
     if receiver.kind != "node" and not receiver.host_network:
         return None
-    loss = too_many_recirculations(trace, model)
-    verdict = loss.verdict if loss else Verdict.LEFT
-    finding = _rerouted_out(verdict, router, policy)
-    return replace(finding, title=join(" ", (finding.title, loss.title))) if loss else finding
+    return _rerouted_out(router, policy)
 
 
-def _rerouted_out(verdict: Verdict | None, router: str, policy: Stage) -> Finding:
+def overlong_detour(trace: TracedPacket, model: Model) -> Finding | None:
+    """Explain too many recirculations by the policy route that causes them."""
+    detour = diverted_from_node(trace, model)
+    loss = detour and too_many_recirculations(trace, model)
+    return replace(detour, title=join(" ", (detour.title, loss.title))) if detour and loss else None
+
+
+def _rerouted_out(router: str, policy: Stage) -> Finding:
     return verdict_finding(
         "rerouted_out",
-        verdict,
+        Verdict.LEFT,
         tr(
             "Policy route {match} on {router} sends it to the physical network, although the destination is "
             "inside the cluster.",
@@ -88,7 +89,7 @@ def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
     policy = rerouting_policy(trace, router)
     is_for_cluster = trace.destination.kind in ("node", *WORKLOAD_KINDS)
     if policy is not None and is_for_cluster:
-        return _rerouted_out(Verdict.LEFT, router, policy)
+        return _rerouted_out(router, policy)
     if trace.is_reply and is_for_cluster:
         return verdict_finding(
             "routed_out",
@@ -105,7 +106,8 @@ def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
                 address=packet.ip_dst,
             ),
         )
-    return _without_snat(trace, model, router, port)
+    is_underlay = known_bindings(model).localnet_of(trace.source.lsp) in trace.outputs
+    return None if is_underlay else _without_snat(trace, model, router, port)
 
 
 def _without_snat(trace: TracedPacket, model: Model, router: str, port: str) -> Finding:

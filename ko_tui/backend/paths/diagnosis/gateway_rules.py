@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.endpoints import pod_endpoints
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.facts.stack import NO_FORWARDING
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
@@ -19,6 +23,7 @@ from ko_tui.backend.network.gateways.pods import (
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.verdict import Verdict
 
@@ -55,9 +60,51 @@ def lost_at_gateway(trace: TracedPacket, model: Model) -> Finding | None:
         return _forwarding_off(gateway)
     if gateway.interface is None:
         return _no_route(gateway)
+    if trace.is_reply:  # conntrack translates it, and no NAT rule
+        return None
     if gateway.missing_address and gateway.dnat is None:
         return _no_address(gateway)
-    return _reply_lost(gateway) or _no_backend(gateway)
+    return _reply_lost(gateway)
+
+
+def unattached_network(model: Model, pod: KubeObject, address: str) -> Finding | None:
+    """Return why the physical network does not deliver packets for an external address to a gateway pod.
+
+    That is certain only between VLANs. Other subnets may share a link, or have a route.
+    """
+    nics = pod_endpoints(pod)
+    subnets = model.objects(Subnet)
+    own = [
+        subnet
+        for subnet in subnets
+        for nic in nics[1:]
+        if any(in_networks(ip, subnet.spec.cidr_block) for ip in nic.ips)
+    ]
+    needed = next(
+        (subnet for subnet in (*own, *subnets) if in_networks(address, subnet.spec.cidr_block)), None
+    )
+    if not own or needed is None or needed in own:
+        return None
+    title = tr(
+        "{address} is in subnet {subnet}, but gateway {gateway} has an external interface only in {subnets}.",
+        address=address,
+        subnet=needed.name,
+        gateway=pod.key,
+        subnets=", ".join(subnet.name for subnet in own),
+    )
+    is_certain = needed.spec.vlan and all(subnet.spec.vlan not in ("", needed.spec.vlan) for subnet in own)
+    advice = tr("Use an EIP from the first of spec.externalSubnets of the VpcNatGateway.")
+    return verdict_finding(
+        "gateway_other_subnet", Verdict.DROPPED if is_certain else Verdict.UNKNOWN, title, advice
+    )
+
+
+def reply_misses_gateway(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a source address from NAT whose replies do not reach the gateway pod."""
+    gateway = trace.observed.gateway
+    if gateway is None or gateway.dnat or trace.is_reply or not (gateway.snat and gateway.snat.to):
+        return None
+    return unattached_network(model, gateway.pod, host_of(gateway.snat.to[0]))
 
 
 def _no_dnat_rule(gateway: GatewayPass) -> Finding:
@@ -163,15 +210,6 @@ def _no_snat_rule(gateway: GatewayPass) -> Finding:
     return _dropped("gateway_no_snat", gateway, title, advice)
 
 
-def _no_backend(gateway: GatewayPass) -> Finding | None:
-    if gateway.dnat is None or not gateway.backend_problem:
-        return None
-    title = join(" ", (describe_dnat(gateway, gateway.dnat), gateway.backend_problem.title))
-    if gateway.backend_problem.verdict is Verdict.UNKNOWN:
-        return replace(gateway.backend_problem, title=title)
-    return _dropped(gateway.backend_problem.key, gateway, title, "")
-
-
 def _dropped(key: str, gateway: GatewayPass, title: str, advice: str) -> Finding:
     return verdict_finding(key, Verdict.DROPPED, title, advice, gateway=gateway.name)
 
@@ -262,7 +300,13 @@ def gateway_note(trace: TracedPacket, model: Model) -> Finding | None:
             why=gateway.error,
         )
         return Finding(Severity.UNKNOWN, "unread", text, facts={"name": gateway.name})
-    if gateway.dnat or gateway.snat or gateway.interface == "lo" or lost_at_gateway(trace, model):
+    if (
+        trace.is_reply
+        or gateway.dnat
+        or gateway.snat
+        or gateway.interface == "lo"
+        or lost_at_gateway(trace, model)
+    ):
         return None
     text = tr(
         "Replies arrive only if the external network has a route to {source} through this gateway.",

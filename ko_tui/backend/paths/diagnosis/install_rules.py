@@ -10,7 +10,6 @@ from ko_tui.backend.model.packet_findings import info_note, verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
-from ko_tui.backend.paths.diagnosis.kernel_rules import sender_selects_nic
 from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.catalog import text_for
@@ -19,7 +18,6 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict
 
-TO_PROXY = "to_proxy"  # the key for a packet that reaches the node whose proxy translates it
 PROXY_NOTE = "service_proxy"
 PAST_PROXY = "past_proxy"  # the key of the note that a trace starts at that node
 _MAX_NAMED = 3  # policies in one sentence
@@ -43,15 +41,20 @@ def no_ready_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
     return no_endpoint_finding(trace.proxied.service)
 
 
-def to_proxy(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report a packet for a Service that OVN passes on to where a proxy may translate it."""
-    node_port = trace.proxied if trace.proxied and trace.proxied.node else None
-    if node_port and not node_port.is_translated_by(trace.source) and trace.goes_to_nodes:
-        return _to_proxy(node_port.node, node_port.service.key)
-    if not trace.misses_load_balancer:
+def proxy_node(trace: TracedPacket) -> str | None:
+    """Return the node whose proxy gets the packet from OVN, and translates it."""
+    proxied = trace.proxied
+    if proxied is None or not trace.goes_to_nodes:
         return None
-    if trace.proxied is not None and trace.goes_to_nodes:
-        return _to_proxy(trace.outputs[0].removeprefix(NODE_PORT), trace.destination.key)
+    if proxied.node and not proxied.is_translated_by(trace.source):
+        return proxied.node
+    return trace.outputs[0].removeprefix(NODE_PORT) if trace.misses_load_balancer else None
+
+
+def proxy_elsewhere(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet for a Service that only a proxy beyond the traced path may translate."""
+    if not trace.misses_load_balancer or proxy_node(trace):
+        return None
     if trace.proxied is not None and trace.goes_to_physical_network:
         return verdict_finding(
             "to_physical_proxy",
@@ -74,16 +77,17 @@ def to_proxy(trace: TracedPacket, model: Model) -> Finding | None:
     return None
 
 
-def _to_proxy(node: str, service: str) -> Finding:
-    title = tr("Leaves OVN at node {node}, which translates the address of {end}.", end=service, node=node)
-    return verdict_finding(TO_PROXY, Verdict.LEFT, title)
-
-
-def first_network(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report that a pod whose first network is from another CNI probably sends a packet for the nodes there."""
-    if trace.source.kind != "attachment" or not trace.goes_to_nodes or not model.flags.non_primary_cni_mode:
+def to_proxy(trace: TracedPacket) -> Finding | None:
+    """Describe a packet that OVN hands to the proxy of a node."""
+    node = proxy_node(trace)
+    if node is None or trace.proxied is None:
         return None
-    return sender_selects_nic(trace, model)
+    title = tr(
+        "Leaves OVN at node {node}, which translates the address of {end}.",
+        end=trace.proxied.service.key,
+        node=node,
+    )
+    return verdict_finding("to_proxy", Verdict.LEFT, title)
 
 
 def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:

@@ -84,9 +84,7 @@ def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     title = tr(
         "Bypasses OVN: nodes have no OVN route to {address} and use their own network.", address=address
     )
-    return verdict_finding(
-        "node_sends", Verdict.LEFT, title, _route_advice(source.display_key, address), is_before_ovn=True
-    )
+    return verdict_finding("node_sends", Verdict.LEFT, title, _route_advice(source.display_key, address))
 
 
 def _routes_by_ovn0(node: str, address: str, model: Model) -> bool | None:
@@ -110,6 +108,8 @@ def sender_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
     """Report that the routes of the sending pod may select another NIC than the traced attachment."""
     if not may_leave_by_other_nic(trace) or not trace.is_ordinary_request:
         return None
+    if leaves_ovn(trace, model) and not (trace.goes_to_nodes and model.flags.non_primary_cni_mode):
+        return None  # it leaves by the primary interface too, unless that is from another CNI
     verdict = Verdict.UNKNOWN if trace.flows.arrives else None
     address = trace.packet.ip_dst
     title = tr(

@@ -11,9 +11,9 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.endpoint_rules import NEIGHBOUR_REQUESTS
 from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
-from ko_tui.backend.paths.diagnosis.model import NextStep
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.backend.paths.hops import NextStep
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join
 from ko_tui.ovn.explain.objects import ObjectNames

@@ -119,12 +119,15 @@ def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:
     return end_finding(trace, model, [SubnetGateway.named(Subnet, trace.source.switch)])
 
 
+def returns_to_router(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a route to a NAT address of its own router, which has the MAC address for that."""
+    return router_problem(trace, model) if trace.reason == "loopback" else None
+
+
 def router_problem(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem of the route or policy that sends the packet to its own router, or of one that it misses."""
     router = _looping_router(trace, model)
-    if (
-        trace.reason == "loopback" and trace.last_route
-    ):  # a router has the MAC address of its own NAT addresses
+    if trace.reason == "loopback" and trace.last_route:
         router = trace.last_route.datapath
     if not router:
         return None
@@ -216,7 +219,20 @@ def takes_fallback_route(trace: TracedPacket, model: Model) -> bool:
 
 
 def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
-    """Report a next hop that is an address of the router itself.
+    """Report a next hop that is an address of the router itself."""
+    router = _looping_router(trace, model)
+    if not router:
+        return None
+    hop = trace.unresolved_hop
+    title = tr(
+        "Next hop {ip} is an address of router {router} itself, so the packet is lost.", ip=hop, router=router
+    )
+    advice = text_for("next.own_hop", ip=hop, target=trace.packet.ip_dst, router=router)
+    return verdict_finding("own_hop", Verdict.DROPPED, title, advice)
+
+
+def missing_node_policy(trace: TracedPacket, model: Model) -> Finding | None:
+    """Explain why a packet takes a route that leads to its own router.
 
     Kube-OVN's default VPC has such a default route. Policies are meant to send the pods of each node's port group
     to that node instead, so the finding names what is missing for this pod.
@@ -231,18 +247,7 @@ def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
     uses_group = not _matches_policy(trace, router) and not _is_centralized(model, source.switch)
     members = address_set(model, name) if uses_group else None
     if members is None:
-        hop = trace.unresolved_hop
-        advice = text_for("next.own_hop", ip=hop, target=packet.ip_dst, router=router)
-        return verdict_finding(
-            "own_hop",
-            Verdict.DROPPED,
-            tr(
-                "Next hop {ip} is an address of router {router} itself, so the packet is lost.",
-                ip=hop,
-                router=router,
-            ),
-            advice,
-        )
+        return None
     is_member = packet.ip_src in members
     if why := unused_policy(model, router, f"${name}" if is_member else packet.ip_src):
         return verdict_finding("unused_policy", Verdict.DROPPED, why, tr("See ko-tui status."))

@@ -163,7 +163,7 @@ def without_endpoints(trace: TracedPacket, model: Model) -> Finding | None:
     """
     service = trace.destination
     is_untranslated = trace.misses_load_balancer and trace.last_address() == trace.packet.ip_dst
-    port = served_port(trace) if is_untranslated else None
+    port = served_port(trace) if is_untranslated and not trace.proxied else None
     if port is None or not lacks_ready_endpoint(model.cluster, service, port.name, trace.packet.family):
         return None
     return no_endpoint_finding(service)

@@ -52,7 +52,7 @@ def _is_never_translated(trace: TracedPacket) -> bool:
 
 def problems_beyond_flows(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem that affects a packet which the flows pass."""
-    return None if trace.flows.verdict is Verdict.DROPPED else _worst(trace, model, is_in_flows=False)
+    return _worst(trace, model, is_in_flows=False)
 
 
 def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:

@@ -22,7 +22,7 @@ from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.results import Example, Part
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer
-from ko_tui.backend.paths.trace.connection_check import ConnectionCheck
+from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.row_names import SECURITY_GROUP_PREFIX
 from ko_tui.ovn.sets.endings import Ending, Fate, Route
@@ -137,11 +137,11 @@ class Examples:
         ports = (self._roster.bit(sender) for sender in senders if f'"{sender.lsp}"' in names)
         return [*map(self._roster.with_address, names), *ports]
 
-    def _other_receivers(self, way: Way, endings: Endings, check: ConnectionCheck) -> Iterator[int]:
+    def _other_receivers(self, way: Way, endings: Endings, check: QuickTracer) -> Iterator[int]:
         """Yield the pod that gets a request by a route or NAT. The sets do not cover its connection to itself."""
-        if not check.steps or all(end.fate in _MAY_RETURN and not end.is_reply for end in endings):
+        if not check.legs or all(end.fate in _MAY_RETURN and not end.is_reply for end in endings):
             return
-        last = check.steps[0][-1]
+        last = check.legs[0].steps[0][-1]
         port = last.datapath.ports.get(last.state["outport"])
         if port and not port.type and port.name != way.receiver.lsp and not port.name.startswith(NODE_PORT):
             yield self._roster.mask(each for each in self._roster.senders if each.lsp == port.name)
@@ -175,7 +175,7 @@ class Examples:
                 return self._roster.bit(end) or -1
         return self._same_side(end, self._by_rules[key].values())
 
-    def _alike(self, end: Endpoint, endings: Endings, example: Example, check: ConnectionCheck) -> int:
+    def _alike(self, end: Endpoint, endings: Endings, example: Example, check: QuickTracer) -> int:
         """Return the senders that can take the place of one end of a traced connection; 0 if it is not one."""
         roster = self._roster
         bit = roster.bit(end)
@@ -189,13 +189,13 @@ class Examples:
             end, endings, example.reach, check
         )
 
-    def _in_same_place(self, end: Endpoint, endings: Endings, reach: Reach, check: ConnectionCheck) -> int:
+    def _in_same_place(self, end: Endpoint, endings: Endings, reach: Reach, check: QuickTracer) -> int:
         """Return the senders that share an end's node, switch and security groups, as far as those matter."""
         roster = self._roster
-        if not check.steps and end is not reach.source:  # the source has found no next hop
+        if not check.legs and end is not reach.source:  # the source has found no next hop
             return self._same_side(end, [roster.on_switch[reach.source.switch]])
         alike = -1
-        if not check.steps or any(end.node in text for text in reach.texts):
+        if not check.legs or any(end.node in text for text in reach.texts):
             alike = roster.on_node[end.node]
         if any(ending.acl and SECURITY_GROUP_PREFIX in ending.acl.match for ending in endings):
             alike &= roster.groups(_SECURITY_GROUPS)[end.security_groups]
@@ -214,15 +214,15 @@ class Examples:
         return alike if bit else -1
 
 
-def _is_unique(endings: Endings, check: ConnectionCheck) -> bool:
+def _is_unique(endings: Endings, check: QuickTracer) -> bool:
     """Return whether a trace has met something that its endings do not cover."""
-    if any(finding.key in _ABOUT_MEMBERSHIP for finding in check.verdicts):
+    if any(leg.end.statement.key in _ABOUT_MEMBERSHIP for leg in check.legs):
         return True
     is_unsent = any(end.fate is Fate.UNRESOLVED and not (end.flow or end.is_reply) for end in endings)
-    return (is_unsent and bool(check.steps)) or any(ending.fate is Fate.UNKNOWN for ending in endings)
+    return (is_unsent and bool(check.legs)) or any(ending.fate is Fate.UNKNOWN for ending in endings)
 
 
-def _nat_agrees(way: Way, check: ConnectionCheck, traced: Endpoint, source: Endpoint) -> bool:
+def _nat_agrees(way: Way, check: QuickTracer, traced: Endpoint, source: Endpoint) -> bool:
     """Return whether the NAT gateways on the traced path treat another source's address in the same way."""
     addresses = {traced.ip(family): source.ip(family) for family in (4, 6)}
     return all(

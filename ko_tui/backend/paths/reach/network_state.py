@@ -17,10 +17,10 @@ from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import inventory_findings, known_objects
 from ko_tui.backend.model.simulator import use_simulator
+from ko_tui.backend.paths.connection.reply import TCP_SYN_ACK
 from ko_tui.backend.paths.reach.port_ranges import PortRange
 from ko_tui.backend.paths.trace.next_hop import choose_mac
 from ko_tui.backend.paths.trace.request import TraceRequest
-from ko_tui.backend.paths.trace.return_path import TCP_SYN_ACK
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import merge_lists, parse_address, parse_networks
 from ko_tui.ovn.ovsdb.database import Database

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from ipaddress import ip_address
+from itertools import chain
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -26,6 +27,7 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_nodes, backend_pods
+from ko_tui.backend.paths.connection.model import Path
 from ko_tui.backend.paths.diagnosis.cause import Blocker, find_cause
 from ko_tui.backend.paths.reach.policy_rows import (
     PolicyDifferences,
@@ -36,6 +38,7 @@ from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.backend.paths.reach.results import Example, Leg, Results
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.reach.tracer import DestinationTracer, TargetPort
+from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.default_port import with_default_port
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.errors import UsageError
@@ -88,9 +91,12 @@ def reach_from(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tup
     roster = Roster(cluster.inventory().endpoints)
     example, check = DestinationTracer(cluster, request, destination, roster).trace(source)
     result = example.reach
-    cause = check.cause
-    if cause is None and check.last_lost is not None:
-        cause = find_cause(check.last_lost.traced, check.last_lost.model)
+    cause = next(iter(check.causes), None)
+    if cause is None and result.reached is not True and check.legs:
+        lookups = (each.trace for leg in check.legs for each in usual_resolutions(leg, None) if each.loss)
+        requests = (leg for leg in reversed(check.legs) if not leg.traced.is_reply)
+        lost = next(chain((leg for leg in requests if not Path.of(leg).responds), lookups), None)
+        cause = find_cause(lost.traced, lost.model) if lost else None
     blocker = Blocker.from_cause(cause)
     if blocker.object is None and destination.kind == "service":
         service = ObjectRef("Service", destination.name, namespace=destination.namespace)

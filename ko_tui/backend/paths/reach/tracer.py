@@ -24,23 +24,25 @@ from ko_tui.backend.model.crashes import (
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.connection.logical_walk import walk_neighbours, walk_request, walk_to_endpoint
+from ko_tui.backend.paths.connection.model import Path
+from ko_tui.backend.paths.connection.reply import walk_reply
 from ko_tui.backend.paths.diagnosis.endpoint_rules import check_pod_runs
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.reach.intent import separate_vpcs
 from ko_tui.backend.paths.reach.result import Reach, ReachState, service_reach
 from ko_tui.backend.paths.reach.results import Example
 from ko_tui.backend.paths.reach.roster import Roster
 from ko_tui.backend.paths.trace.address_resolution import may_filter_arp
-from ko_tui.backend.paths.trace.connection_check import ConnectionCheck, for_any_source
-from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, WrongGatewayError
 from ko_tui.backend.paths.trace.plan import plan_between
+from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import NoSenderPortError
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol
-from ko_tui.ovn.verdict import Verdict
 
 
 class TargetPort(NamedTuple):
@@ -74,7 +76,7 @@ class DestinationTracer:
         self._destination = destination
         self._roster = roster
         self._names_rules = names_rules
-        self._new_check = partial(ConnectionCheck, cluster, roster.endpoints, cancel, names_rules=names_rules)
+        self._new_check = partial(QuickTracer, cluster, cancel, names_rules=names_rules)
         # The destination MAC address, or why there is none, by switch and gateway.
         self._macs: dict[tuple[str, str], str | NoDestinationMacError] = {}
         # Why the MAC address could not be looked up, by node and switch. Another node may still find it.
@@ -84,17 +86,17 @@ class DestinationTracer:
     def traces_arp(self) -> bool:
         return read_or(True, may_filter_arp, current_model(self.cluster))
 
-    def trace(self, source: Endpoint, backend: str = "") -> tuple[Example, ConnectionCheck]:
+    def trace(self, source: Endpoint, backend: str = "") -> tuple[Example, QuickTracer]:
         """Return whether a source reaches the destination or one backend, and what it met. Raises ClusterError."""
         check_cancelled()
-        check = self._new_check(traces_arp=self.traces_arp)
+        check = self._new_check()
         with collecting_crashes() as crashes:
             example = run_check(self._trace_source, source.nic_to(self._destination.ips), backend, check)
         if isinstance(example, Crash) or crashes:
             return Example(Reach.undecided(source, CRASHED, crashes[0].title), self._destination), check
         return replace(example, reach=replace(example.reach, source=source)), check
 
-    def _trace_source(self, source: Endpoint, backend: str, check: ConnectionCheck) -> Example:
+    def _trace_source(self, source: Endpoint, backend: str, check: QuickTracer) -> Example:
         try:
             return self._trace_nic(source, backend, check)
         except NoSenderPortError as error:
@@ -105,15 +107,9 @@ class DestinationTracer:
             reach = Reach.undecided(source, "", error.what)
         return Example(reach, self._destination)
 
-    def _completed(self, reach: Reach, check: ConnectionCheck) -> Reach:
-        """Return a result with what lets only some connections work, and with the state that is intended."""
-        if reach.reached and check.partial:
-            reach = Reach.blocked(
-                reach.source, check.partial.key, check.partial.title, _blocking_object(check)
-            )
-        if self._names_rules and not reach.reached:
-            reach = replace(reach, intended=self._intended_state(reach))
-        return reach
+    def _completed(self, reach: Reach) -> Reach:
+        """Return the result of a source that does not connect, with the state that is intended."""
+        return replace(reach, intended=self._intended_state(reach)) if self._names_rules else reach
 
     def _intended_state(self, reach: Reach) -> ReachState | None:
         if reach.reached is False and reach.is_by_policy:
@@ -125,22 +121,21 @@ class DestinationTracer:
     def _separate_vpcs(self) -> set[str]:
         return separate_vpcs(self.cluster, self._destination, self._roster.endpoints)
 
-    def _trace_nic(self, source: Endpoint, backend: str, check: ConnectionCheck) -> Example:
+    def _trace_nic(self, source: Endpoint, backend: str, check: QuickTracer) -> Example:
         plan = self._plan_or_result(source)
         if isinstance(plan, Reach):
-            return Example(self._completed(plan, check), self._destination)
-        first = check.simulate(replace(plan, lb_dst=backend or plan.lb_dst))
-        if not first.service_endpoints or self.request.backend or first.diagnosis.kernel_route:
-            return Example(
-                self._completed(self._direct_reach(source, first, check), check), self._destination
-            )
+            return Example(self._completed(plan), self._destination)
+        first = walk_request(replace(plan, lb_dst=backend or plan.lb_dst), check.trace)
+        leg = first.legs[0]
+        if not leg.service_endpoints or self.request.backend or leg.diagnosis.kernel_route:
+            return Example(self._reach(source, first, check), self._destination)
+        results = {}
+        for each in [backend] if backend else sorted({*leg.service_endpoints}):
+            check_cancelled()
+            path = first if leg.went_to(each) else walk_to_endpoint(plan, each, check.trace, first)
+            results[each] = self._reach(source, path, check)
         if backend:
-            reach = self._backend_reach(source, first, backend, check)
-            return Example(reach, self._destination, self._roster.receiver(backend))
-        results = {
-            each: self._backend_reach(source, first, each, check)
-            for each in sorted({*first.service_endpoints})
-        }
+            return Example(results[backend], self._destination, self._roster.receiver(backend))
         return Example(service_reach(source, results, len(results)), self._destination)
 
     def _plan_or_result(self, source: Endpoint) -> TracePlan | Reach:
@@ -175,35 +170,19 @@ class DestinationTracer:
             self._macs[key] = plan.packet.eth_dst
         return plan
 
-    def _direct_reach(self, source: Endpoint, result: TraceResult, check: ConnectionCheck) -> Reach:
-        """Return whether a source reaches a destination that is not load-balanced."""
-        problem = check.find_problem(result)
-        diagnosis = result.diagnosis
-        cause = _blocking_object(check)
-        is_open = diagnosis.verdict in (Verdict.LEFT, Verdict.UNKNOWN)
-        if problem is None:
-            doubt = diagnosis.deciding if is_open else diagnosis.kernel_route
-            if doubt is None:
-                return Reach(source, True)
-            return Reach.undecided(source, doubt.key, for_any_source(doubt).title, cause)
-        if diagnosis.verdict is Verdict.CONTROLLER:  # the next hop may reply, unless a wrong route chose it
-            is_open = cause is None or self._destination.kind == "address"
-        if is_open or problem.verdict is Verdict.UNKNOWN:
-            return Reach.undecided(source, problem.key, problem.title, cause)
-        return Reach.blocked(source, problem.key, problem.title, cause)
-
-    def _backend_reach(
-        self, source: Endpoint, first: TraceResult, backend: str, check: ConnectionCheck
-    ) -> Reach:
-        check_cancelled()
-        earlier_causes = len(check.causes)
-        result = check.check_backend(first, backend)
-        if result.problem is None:
-            return self._completed(Reach(source, True), check)
-        cause = next((finding.cause for finding in check.causes[earlier_causes:]), None)
-        make = Reach.undecided if result.is_open else Reach.blocked
-        return self._completed(make(source, result.problem.key, result.problem.title, cause), check)
-
-
-def _blocking_object(check: ConnectionCheck) -> ObjectRef | None:
-    return check.cause.cause if check.cause is not None else None
+    def _reach(self, source: Endpoint, path: Path, check: QuickTracer) -> Reach:
+        """Return the result for the path of a request, with its reply unless that passes a gateway pod."""
+        if path.legs[0].observed.gateway is None:
+            path = walk_reply(path, check.trace, self._roster.endpoints)
+            path = walk_neighbours(path) if self.traces_arp else path
+        guess = path.legs[0].diagnosis.kernel_route if path.responds else None
+        if path.responds and not guess:
+            return Reach(source, True)
+        finding = guess or Diagnosis(path.end).deciding
+        why = finding.title
+        if finding.key == "leaves":  # the same words for all sources, so that they can be listed together
+            why = tr("Leaves OVN: whether {address} responds is unknown.", address=finding.facts["address"])
+        make = Reach.blocked if path.responds is False else Reach.undecided
+        return self._completed(
+            make(source, finding.key, why, finding.cause if path.end.part == "table" else None)
+        )

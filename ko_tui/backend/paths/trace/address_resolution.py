@@ -16,7 +16,7 @@ from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.trace.local import simulate_verdict
-from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Protocol, solicited_mac
@@ -30,7 +30,7 @@ _FILTERED = ("acl", "acl_default", "reject", "port_security")
 class Resolution(NamedTuple):
     """The ``trace`` of a request for a MAC address, with OVN's own reply to it."""
 
-    trace: TraceResult
+    trace: Leg
 
     @property
     def mac(self) -> str:
@@ -114,11 +114,11 @@ def may_match_arp(match: str) -> bool:
     return "arp" in match or not _ONLY_IP.search(match)
 
 
-def usual_resolutions(request: TraceResult, reply: ReturnPath | None) -> list[Resolution]:
+def usual_resolutions(request: Leg, reply: Leg | None) -> list[Resolution]:
     """Return how both ends resolve their usual next hops. Raises KoError."""
     if request.connections is None:
         return []
-    plans = (request.plan, reply.result.plan) if reply else (request.plan,)
+    plans = (request.plan, reply.plan) if reply else (request.plan,)
     return [resolve_address(request.model.cluster, plan, hop) for plan in plans if (hop := _next_hop(plan))]
 
 

@@ -10,8 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.paths.diagnosis.traced_packet import EcmpSplit
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
-from ko_tui.backend.paths.trace.proxy import trace_past_proxy
+from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.verdict import packet_at
@@ -24,11 +23,8 @@ from ko_tui.util.regex import regex
 SECOND_PACKET = "second_packet"  # the key of the note that the trace shows the second packet of a connection
 _SELECT = regex(r"\bselect\((?:values=\()?([\d=, ]+)\)")  # among next hops (ovn-sb(5))
 
-TraceFunction = Callable[..., TraceResult]
-"""Traces a plan. It takes the keyword ``connections`` for a packet that meets those of an earlier one."""
 
-
-def trace_worst_next_hop(result: TraceResult, trace: Callable[[TracePlan], TraceResult]) -> TraceResult:
+def trace_worst_next_hop(result: Leg, trace: Callable[[TracePlan], Leg]) -> Leg:
     """Return the trace by the worst next hop of an ECMP route, since a connection may take any of them.
 
     A trace without such a route, or with a requested next hop, is returned as it is.
@@ -43,9 +39,9 @@ def trace_worst_next_hop(result: TraceResult, trace: Callable[[TracePlan], Trace
     arriving = sum(by_hop.diagnosis.arrives for by_hop in results)
     if arriving in (0, len(hops)):
         text = tr("The route has {count} ECMP next hops; the trace shows one.", count=len(hops))
-        return worst.with_notes(last=[info_note("ecmp", text, count=len(hops))])
-    why = (worst.explained.reason or worst.diagnosis.headline).rstrip(".")
-    return worst.with_observations(ecmp=EcmpSplit(arriving, len(hops), worst.diagnosis.verdict, why))
+        return worst.noting(last=[info_note("ecmp", text, count=len(hops))])
+    why = ((worst.diagnosis.is_by_flows and worst.flows.reason) or worst.end.statement.title).rstrip(".")
+    return worst.observing(ecmp=EcmpSplit(arriving, len(hops), worst.diagnosis.verdict, why))
 
 
 def _ecmp_members(trace: Trace) -> list[int]:
@@ -56,20 +52,20 @@ def _ecmp_members(trace: Trace) -> list[int]:
     return []
 
 
-def _badness(result: TraceResult) -> tuple[bool, bool]:
+def _badness(result: Leg) -> tuple[bool, bool]:
     """Return a sort key: dropped first, then unknown, then arriving."""
     return result.diagnosis.arrives, result.diagnosis.verdict is not Verdict.DROPPED
 
 
-def trace_deciding_packet(result: TraceResult, trace: TraceFunction) -> TraceResult:
+def trace_deciding_packet(result: Leg, trace: TraceLeg) -> Leg:
     """Return the trace of the packet that decides whether the connection works: the same one, or a later one."""
-    result = _later_echo_request(trace_past_proxy(result, trace), trace)
+    result = _later_echo_request(result, trace)
     if result.traced.reason == "affinity":
         return _retransmission(result, trace)
     return _second_packet_if_lost(result, trace)
 
 
-def _later_echo_request(result: TraceResult, trace: TraceFunction) -> TraceResult:
+def _later_echo_request(result: Leg, trace: TraceLeg) -> Leg:
     """Return the second request of a ping to OVN itself, if ACLs drop the reply to the first as a new connection."""
     plan = result.plan
     states = () if plan.request.ct else states_for_answer(result.flows.trace)
@@ -80,10 +76,10 @@ def _later_echo_request(result: TraceResult, trace: TraceFunction) -> TraceResul
         "OVN's own reply belongs to the connection of the request, so a later request of the "
         "same ping was traced (conntrack est, then est,rpl)."
     )
-    return later.with_notes(first=[info_note("later_request", text)])
+    return later.noting(first=[info_note("later_request", text)])
 
 
-def _retransmission(result: TraceResult, trace: TraceFunction) -> TraceResult:
+def _retransmission(result: Leg, trace: TraceLeg) -> Leg:
     """Return the retransmission of a packet that, with session affinity, only selected an endpoint.
 
     ovn-trace has no memory of the first packet, so the retransmission is addressed to that endpoint.
@@ -108,11 +104,11 @@ def _retransmission(result: TraceResult, trace: TraceFunction) -> TraceResult:
             endpoint=with_port(address, port),
         ),
     )
-    repeat = repeat.with_observations(notes=(note, *repeat.observed.notes), is_affinity_repeat=True)
+    repeat = repeat.observing(notes=(note, *repeat.observed.notes), is_affinity_repeat=True)
     return replace(repeat, balanced=result.service_endpoints)
 
 
-def _as_hairpin(result: TraceResult) -> TraceResult:
+def _as_hairpin(result: Leg) -> Leg:
     """Return a trace that selected the sender itself as delivered to the sender."""
     trace = result.flows.trace
     for outcome in trace.outcomes:
@@ -121,10 +117,10 @@ def _as_hairpin(result: TraceResult) -> TraceResult:
             outcome.reason = "output"
             outcome.port = result.plan.packet.inport
     trace.verdict = overall_verdict(trace)
-    return replace(result, flows=explain_trace(trace, backend=result.plan.lb_dst)).with_observations()
+    return replace(result, flows=explain_trace(trace, backend=result.plan.lb_dst)).observing()
 
 
-def _second_packet_if_lost(result: TraceResult, trace: TraceFunction) -> TraceResult:
+def _second_packet_if_lost(result: Leg, trace: TraceLeg) -> Leg:
     """Return the second packet of a translated connection if only the first arrives.
 
     Conntrack gives the second packet the endpoint's address before the ACLs. The first has the Service's there.
@@ -143,11 +139,11 @@ def _second_packet_if_lost(result: TraceResult, trace: TraceFunction) -> TraceRe
             "A query of one packet works. Further packets from the same port are dropped: they have the "
             "endpoint's address before the ACLs."
         )
-        return result.with_notes(last=[info_note(SECOND_PACKET, text)])
+        return result.noting(last=[info_note(SECOND_PACKET, text)])
     text = tr(
         "The first packet arrives and the connection opens. The trace shows the second packet, "
         "which has the endpoint's address before the ACLs."
     )
     return replace(
-        second.with_notes(first=[warning_note(SECOND_PACKET, text)]), balanced=result.service_endpoints
+        second.noting(first=[warning_note(SECOND_PACKET, text)]), balanced=result.service_endpoints
     )

@@ -38,7 +38,11 @@ from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_addre
 from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.network.services.load_balancer_pods import is_served_by_pod, load_balancer_pod
-from ko_tui.backend.paths.diagnosis.gateway_rules import missing_address_advice, missing_rule_advice
+from ko_tui.backend.paths.diagnosis.gateway_rules import (
+    missing_address_advice,
+    missing_rule_advice,
+    unattached_network,
+)
 from ko_tui.backend.paths.trace.load_balancer_pod import translated_target
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import (
@@ -53,6 +57,7 @@ from ko_tui.ovn.linux.netfilter import translating_rule
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
 from ko_tui.ovn.packet import PORT_PROTOCOLS, split_port, with_port
+from ko_tui.ovn.verdict import Verdict
 
 CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
 
@@ -270,6 +275,10 @@ class _EntranceSearch:
         flow = KernelPacket(self.client.ips[0], address, str(request.protocol), request.dst_port)
         rule = translating_rule(read_nat_rules(self.cluster, pod), "PREROUTING", flow)
         values = {"gateway": pod.key, "address": address}
+        if loss := unattached_network(current_model(self.cluster), pod, address):
+            raise (LostAtGatewayError if loss.verdict is Verdict.DROPPED else NotTraceableError)(
+                loss.title, loss.next_step
+            )
         if missing_address(self.cluster, pod, address):
             raise LostAtGatewayError(
                 tr(

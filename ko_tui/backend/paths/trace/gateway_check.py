@@ -24,10 +24,10 @@ from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
 from ko_tui.backend.paths.diagnosis.cause import find_cause
 from ko_tui.backend.paths.trace.address_resolution import resolve_address
-from ko_tui.backend.paths.trace.connection_check import describe_loss
 from ko_tui.backend.paths.trace.local import simulate_verdict
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, plan_between
+from ko_tui.backend.paths.trace.quick import describe_loss
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
@@ -118,7 +118,7 @@ class _GatewayCheck:
         gateway = Endpoint("address", self._gateway, ips=(self._gateway,))
         return replace(plan_between(self._model.cluster, request, self._nic, gateway), ignores_bindings=True)
 
-    def _dropped(self, trace: TraceResult) -> Finding:
+    def _dropped(self, trace: Leg) -> Finding:
         cause = find_cause(trace.traced, self._model)
         advice = tr(
             "Allow {protocol} between the pod and {gateway}.",

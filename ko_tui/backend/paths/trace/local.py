@@ -22,7 +22,7 @@ from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
 from ko_tui.backend.paths.diagnosis.model import TIE
-from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import Leg, TraceFailedError, TracePlan
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
@@ -56,7 +56,7 @@ def run_local(
     connections: Tracker | None = None,
     real: Callable[[], str] | None = None,
     model: Model | None = None,
-) -> TraceResult:
+) -> Leg:
     """Simulate a plan and explain the trace. Raises UsageError for an invalid packet, and TraceFailedError.
 
     A reply meets the ``connections`` of its request. ``real`` waits for the output of ovn-trace for the same plan;
@@ -89,7 +89,7 @@ def run_local(
     trace.text = as_printed.text
     model = model or current_model(cluster)
     is_corrected = simulation is not as_printed
-    return TraceResult.diagnosed(
+    return Leg.of(
         plan,
         explain_flows(plan, trace, model, backend="" if is_corrected else plan.lb_dst),
         model,
@@ -105,7 +105,7 @@ def run_local(
 
 def simulate_verdict(
     cluster: Cluster, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
-) -> TraceResult:
+) -> Leg:
     """Simulate a plan as the network treats the packet, only for its verdict. Raises as :func:`run_local` does.
 
     The result has no text of ovn-trace and no explanation of its stages, which makes this several times faster.
@@ -126,7 +126,7 @@ def simulate_verdict(
     model = current_model(cluster)
     _apply_bindings(plan, trace, model)
     flows = _summarize_flows(plan, trace, simulation.stages(), model)
-    return TraceResult.diagnosed(
+    return Leg.of(
         plan,
         flows,
         model,
@@ -177,7 +177,7 @@ def _apply_bindings(plan: TracePlan, trace: Trace, model: Model) -> None:
 
 def simulate_like_ovn_trace(
     cluster: Cluster, plan: TracePlan, real: Callable[[], str], model: Model, cancel: Cancel | None
-) -> TraceResult | None:
+) -> Leg | None:
     """Return the packet of a run of ovn-trace as the network treats it. ``real`` waits for the output of that run.
 
     Returns None if the simulator fails or prints another text; then its copy of the database is out of date.

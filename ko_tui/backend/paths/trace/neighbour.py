@@ -13,9 +13,10 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.paths.diagnosis.bindings import place_on_nodes
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.backend.paths.trace.crashed_checks import trace_check
+from ko_tui.backend.paths.diagnosis.wording import worded
+from ko_tui.backend.paths.hops import swapped
 from ko_tui.backend.paths.trace.local import run_local
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
@@ -26,16 +27,18 @@ from ko_tui.ovn.simulate.options import ASSUMED_MAC
 from ko_tui.ovn.verdict import Verdict
 
 
-@trace_check
-def with_path_after_reply(
-    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None
-) -> TraceResult:
+def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) -> Leg:
     """Return a trace that waits for a next hop outside of OVN with the rest of its path, in ``resumed``.
 
     The verdict stays unknown, since the next hop may not reply. Other traces are returned as they are.
     """
     waiting = result.traced
-    if waiting.reason != "resolve" or result.works is not None or not southbound_is_cached(cluster):
+    if (
+        waiting.reason != "resolve"
+        or result.end.passes
+        or result.end.stops
+        or not southbound_is_cached(cluster)
+    ):
         return result
     resumed = _trace_with_reply(cluster, result, cancel)
     outcome = main_outcome(resumed.trace) if resumed is not None else None
@@ -44,22 +47,21 @@ def with_path_after_reply(
     rest = _stages_after_wait(waiting, resumed)
     if not rest:
         return result
-    diagnosis = result.packet_diagnosis
-    assuming = replace(diagnosis.deciding, title=_headline(waiting.unresolved_hop, resumed, outcome))
+    assuming = replace(result.end.statement, title=_headline(waiting.unresolved_hop, resumed, outcome))
     return replace(
         result,
         flows=replace(result.flows, resumed=replace(resumed, stages=rest)),
-        packet_diagnosis=diagnosis.preceded_by(assuming),
+        hops=swapped(result.hops, result.end, replace(result.end, finding=assuming)),
     )
 
 
-def _trace_with_reply(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> ExplainedTrace | None:
+def _trace_with_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) -> ExplainedTrace | None:
     plan = replace(result.plan, next_hop_replies=True)
     try:
         resumed = run_local(cluster, plan, cancel=cancel, real=lambda: result.flows.trace.text)
     except KoError:
         return None  # the trace up to the wait is complete without it
-    return resumed.diagnosis.applied_to(place_on_nodes(resumed.traced, resumed.model))
+    return worded(place_on_nodes(resumed.traced, resumed.model), resumed.diagnosis, resumed.end)
 
 
 def _is_independent_of_mac(outcome: Outcome) -> bool:

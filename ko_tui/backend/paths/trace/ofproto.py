@@ -22,7 +22,7 @@ from ko_tui.backend.model.facts.switch_ports import BRIDGE, SwitchPort, SwitchPo
 from ko_tui.backend.model.flows.openflow import flows_by_cookie
 from ko_tui.backend.paths.diagnosis.bindings import nodes_passed
 from ko_tui.backend.paths.diagnosis.model import TIE
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.ofproto_choice import packet_to_backend
 from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
@@ -69,7 +69,7 @@ class NoTraceInTime(NoDatapathTrace):
 
 def trace_datapath(
     cluster: Cluster,
-    result: TraceResult,
+    result: Leg,
     *,
     cancel: Cancel | None = None,
     seconds: int = SECONDS,
@@ -90,7 +90,7 @@ def trace_datapath(
     ports = tracer.ports_of(node)
     source_port = ports.of(source)
     trace = tracer.run(ports, source_port)
-    trace = replace(trace, passes=_with_names(cluster, trace.passes, result.explained))
+    trace = replace(trace, passes=_with_names(cluster, trace.passes, result.flows))
     if result.has_migrating_end and trace.passes[-1].end != "delivered":
         note = tr("A VM is migrating: its port is on two nodes, and only one of them has to pass the packet.")
         return replace(trace, summary=tr("Not compared with the logical trace."), notes=[note, *trace.notes])
@@ -101,7 +101,7 @@ def trace_datapath(
     return _compare(trace, result)
 
 
-def may_take_equal_flow(result: TraceResult, trace: DatapathTrace) -> bool:
+def may_take_equal_flow(result: Leg, trace: DatapathTrace) -> bool:
     """Return whether flows of equal priority can explain another end than that of the logical trace."""
     return result.traced.has_undefined_path and not describe_culprit(trace.passes[-1].lookups)
 
@@ -110,7 +110,7 @@ class _Tracer:
     """Runs ofproto/trace pass by pass."""
 
     def __init__(
-        self, cluster: Cluster, result: TraceResult, cancel: Cancel | None, seconds: int, retries: int
+        self, cluster: Cluster, result: Leg, cancel: Cancel | None, seconds: int, retries: int
     ) -> None:
         self._cluster = cluster
         self._result = result
@@ -322,7 +322,7 @@ def _with_names(cluster: Cluster, passes: Sequence[NodePass], logical: Explained
     ]
 
 
-def _compare(trace: DatapathTrace, result: TraceResult) -> DatapathTrace:
+def _compare(trace: DatapathTrace, result: Leg) -> DatapathTrace:
     logical = result.flows
     tied = {note.facts["stage"] for note in result.observed.notes if note.key == TIE}
     reasons = {outcome.reason for outcome in logical.outcomes}

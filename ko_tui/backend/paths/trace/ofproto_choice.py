@@ -8,20 +8,20 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.facts.port_bindings import port_bindings
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Packet, is_address, split_port
 from ko_tui.ovn.verdict import Verdict
 
 
-def packet_to_backend(cluster: Cluster, result: TraceResult, flow_uuid: str) -> Packet | None:
+def packet_to_backend(cluster: Cluster, result: Leg, flow_uuid: str) -> Packet | None:
     """Return the traced packet after the DNAT of the load balancer's flow ``flow_uuid``; None if it is not known."""
     packet = result.plan.packet
     if packet.protocol not in IP_PROTOCOLS:
         return None
     if result.plan.lb_dst:
         return _to_named_backend(packet, result.plan.lb_dst)
-    stages = result.explained.stages
+    stages = result.flows.stages
     for index, stage in enumerate(stages):
         if stage.stage.uuid == flow_uuid and "ct_lb" in " ".join(stage.stage.actions):
             return _to_traced_backend(cluster, result, stages[index : index + 2])
@@ -39,9 +39,7 @@ def _to_named_backend(packet: Packet, backend: str) -> Packet | None:
     )
 
 
-def _to_traced_backend(
-    cluster: Cluster, result: TraceResult, stages: Sequence[ExplainedStage]
-) -> Packet | None:
+def _to_traced_backend(cluster: Cluster, result: Leg, stages: Sequence[ExplainedStage]) -> Packet | None:
     """Return the packet with the destination that it has in the load balancer's stage or the next, the ``stages``."""
     packet = result.plan.packet
     destinations = (stage.packet.get(f"ip{packet.family}.dst", "") for stage in stages)
@@ -54,11 +52,11 @@ def _to_traced_backend(
     return replace(packet, ip_dst=address, dst_port=int(port) if has_port else packet.dst_port)
 
 
-def _address_of_receiver(cluster: Cluster, result: TraceResult) -> str:
+def _address_of_receiver(cluster: Cluster, result: Leg) -> str:
     """Return an address of the port to which the logical trace delivers the packet; "" if there is none."""
     ports = (
         outcome.port
-        for outcome in result.explained.outcomes
+        for outcome in result.flows.outcomes
         if outcome.verdict is Verdict.DELIVERED and outcome.port
     )
     binding = port_bindings(cluster).ports.get(next(ports, ""))

@@ -11,7 +11,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.port_bindings import PortBindings, port_bindings
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator, reload_simulator, update_bindings
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit
@@ -24,7 +24,7 @@ from ko_tui.util.clock import now
 LAG_SECONDS = 2.0  # the time that a node gets to apply a change
 
 
-def trace_requested_datapath(cluster: Cluster, result: TraceResult, cancel: Cancel) -> DatapathTrace:
+def trace_requested_datapath(cluster: Cluster, result: Leg, cancel: Cancel) -> DatapathTrace:
     """Return :func:`trace_datapath`, without the differences from an outdated trace.
 
     Raises NoDatapathTrace for a connection that a snapshot has not recorded.
@@ -44,7 +44,7 @@ def trace_requested_datapath(cluster: Cluster, result: TraceResult, cancel: Canc
     return trace
 
 
-def why_outdated(result: TraceResult, trace: DatapathTrace) -> str:
+def why_outdated(result: Leg, trace: DatapathTrace) -> str:
     """Return why a logical trace or its OpenFlow ``trace`` may be outdated; "" if a difference is the node's.
 
     This reads the SB database and the nodes again. Only changes on the path of the packet count.
@@ -69,7 +69,7 @@ def why_outdated(result: TraceResult, trace: DatapathTrace) -> str:
     return _why_not_repeated(result, trace)
 
 
-def _why_not_repeated(result: TraceResult, trace: DatapathTrace) -> str:
+def _why_not_repeated(result: Leg, trace: DatapathTrace) -> str:
     """Return "" if the nodes still treat the packet alike, LAG_SECONDS after ``trace``."""
     cancel = current_cancel() or Cancel()
     cancel.wait(max(0.0, trace.ended_at + LAG_SECONDS - now()))
@@ -87,7 +87,7 @@ def _ends(trace: DatapathTrace) -> list[tuple[str, str, set[str]]]:
     return [(each.node, each.end, {port.lsp for port in each.outputs}) for each in trace.passes]
 
 
-def _chassis_passed(result: TraceResult, bindings: PortBindings) -> list[str]:
+def _chassis_passed(result: Leg, bindings: PortBindings) -> list[str]:
     names = (
         result.plan.packet.inport,
         *(port for _, port, _ in result.flows.trace.passed),

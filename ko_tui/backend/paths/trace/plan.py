@@ -37,7 +37,7 @@ from ko_tui.backend.network.services.proxy import (
     proxied_service,
 )
 from ko_tui.backend.paths.diagnosis.expected_acls import PortFilter
-from ko_tui.backend.paths.diagnosis.rules import endpoints_decide
+from ko_tui.backend.paths.diagnosis.places import endpoints_decide
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.paths.trace.default_port import with_default_port
 from ko_tui.backend.paths.trace.model import FieldReason, InvalidAddressError, TracePlan

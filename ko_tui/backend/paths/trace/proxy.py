@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -11,8 +9,8 @@ from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.model.names.lookup import known_port
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.network.services.proxy import ProxiedService, endpoint_with_key
-from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, TO_PROXY
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, proxy_node
+from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import split_port
@@ -30,17 +28,18 @@ def _dialled(plan: TracePlan, proxied: ProxiedService) -> Endpoint:
     return Endpoint("address", address, ips=(address,)) if proxied.node else proxied.service
 
 
-def trace_past_proxy(result: TraceResult, trace: Callable[[TracePlan], TraceResult]) -> TraceResult:
-    """Return the trace from the node that translates a packet to the endpoint; any other trace as it is.
+def trace_past_proxy(result: Leg, trace: TraceLeg) -> Leg | None:
+    """Return the leg from the node that translates a packet to the endpoint; None if no proxy gets it.
 
     Raises as ``plan_between`` does.
     """
     plan = result.plan
     proxied = plan.proxied
-    if proxied is None or plan.request.ct or result.diagnosis.deciding.key != TO_PROXY:
-        return result
+    name = proxy_node(result.traced)
+    if proxied is None or name is None or plan.request.ct:
+        return None
     cluster = result.model.cluster
-    key = f"node//{result.diagnosis.deciding.facts['node']}"
+    key = f"node//{name}"
     node = known_port(cluster, key.replace("node//", NODE_PORT))
     node = node or endpoint_with_key(cluster, key)
     request = replace(
@@ -62,4 +61,4 @@ def trace_past_proxy(result: TraceResult, trace: Callable[[TracePlan], TraceResu
         address=from_node.packet.ip_src,
     )
     second = trace(replace(from_node, request=plan.request, proxied=proxied))
-    return second.with_notes(first=[info_note(PAST_PROXY, text, node=node.name)])
+    return second.noting(last=[info_note(PAST_PROXY, text, node=node.name)])

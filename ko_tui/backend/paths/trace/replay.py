@@ -13,8 +13,9 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.simulator import load_for_replay
 from ko_tui.backend.paths.trace.local import simulator_options
-from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
+from ko_tui.i18n import join
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
 from ko_tui.ovn.simulate.clauses import clause_json
 from ko_tui.ovn.simulate.drop_reason import DropExplanation, DroppedBranch, dropped_branches, explain_drop
@@ -124,7 +125,7 @@ class Replay(Struct, frozen=True):
 
 @contextmanager
 def replay_trace(
-    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, may_download: bool = True
+    cluster: Cluster, result: Leg, *, cancel: Cancel | None = None, may_download: bool = True
 ) -> Iterator[Replay]:
     """Simulate the packet of a trace with the same random choices. The simulator is locked inside the context."""
     plan = result.plan
@@ -148,5 +149,5 @@ def replay_trace(
             dropped=diagnosis.verdict is Verdict.DROPPED,
             by_flow=diagnosis.is_by_flows and result.traced.reason not in NOT_IN_TEXT,
             headline=diagnosis.headline,
-            cause=result.explained.cause,
+            cause=join("\n", (cause.title for cause in diagnosis.causes)),
         )

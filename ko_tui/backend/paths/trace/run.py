@@ -13,34 +13,32 @@ from ko_tui.backend.model.crashes import (
     Crash,
     run_check,
 )
-from ko_tui.backend.model.names.lookup import find_endpoint
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.diagnosis.bindings import place_on_nodes
-from ko_tui.backend.paths.diagnosis.details import diagnose_in_detail
-from ko_tui.backend.paths.diagnosis.gateway_rules import describe_dnat
+from ko_tui.backend.paths.diagnosis.details import diagnose_in_detail, unintended_way
+from ko_tui.backend.paths.diagnosis.install_rules import proxy_node
+from ko_tui.backend.paths.hops import swapped
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
-from ko_tui.backend.paths.trace.gateway import pass_gateway, requests_sent_back
+from ko_tui.backend.paths.trace.gateway import pass_gateway
 from ko_tui.backend.paths.trace.local import simulate_verdict
-from ko_tui.backend.paths.trace.model import Continuation, FieldReason, TracePlan, TraceResult
-from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
-from ko_tui.backend.paths.trace.plan import plan_between, prefetch_path
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
+from ko_tui.backend.paths.trace.neighbour import resumed_after_reply
+from ko_tui.backend.paths.trace.plan import prefetch_path
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.single_packet import trace_packet
-from ko_tui.i18n import N_
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.verdict import Verdict
 
 
-def run_trace(
+def trace_leg(
     cluster: Cluster, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
-) -> TraceResult:
-    """Trace a plan, and return its result with cause, notes and next steps.
+) -> Leg:
+    """Trace a plan, and return its leg with cause, notes and next steps.
 
     A reply meets the ``connections`` of its request. Raises TraceFailedError and other kinds of ClusterError; a dropped
     packet is a result.
     """
 
-    def trace_later_packet(plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
+    def trace_later_packet(plan: TracePlan, connections: Tracker | None = None) -> Leg:
         """Trace a packet that follows the first. The second of a connection is explained only if it is lost."""
         if connections:
             quick = simulate_verdict(cluster, plan, connections=connections)
@@ -55,61 +53,34 @@ def run_trace(
     result = trace_deciding_packet(result, trace_later_packet)
     with cancellable(cancel):
         result = pass_gateway(cluster, result)
-    result, plan_behind_gateway = _plan_behind_gateway(cluster, result)
-    result = _with_details(cluster, result)
-    if plan_behind_gateway is None:
-        return result
-    rest = run_trace(cluster, plan_behind_gateway, cancel=cancel)
-    return replace(result, continued=Continuation(rest.diagnosis.headline, rest))
+    if proxy_node(result.traced) and result.end.passes and not plan.request.ct:
+        return result  # the leg from that node is shown
+    return resumed_after_reply(cluster, _detailed(cluster, result), cancel)
 
 
-def _plan_behind_gateway(cluster: Cluster, result: TraceResult) -> tuple[TraceResult, TracePlan | None]:
-    """Return the plan of the packet that a NAT gateway sends back into its VPC, if there is one.
-
-    If no pod has the address of the DNAT rule, the result that is returned with it has that finding.
-    """
-    gateway = result.observed.gateway
-    requests = requests_sent_back(result)
-    if gateway is None or gateway.dnat is None or not requests:
-        return result, None
-    request = requests[0]
-    sender = replace(find_endpoint(cluster, request.source, ""), ips=(request.src_ip,))
-    backend = find_endpoint(cluster, request.destination, "")
-    try:
-        plan = plan_between(cluster, replace(request, src_ip=""), sender, backend)
-    except NoDestinationMacError as error:
-        problem = verdict_finding("gateway_no_backend", error.verdict, error.what)
-        return result.with_observations(gateway=replace(gateway, backend_problem=problem)), None
-    entrance = FieldReason(N_("way in"), sender.lsp, describe_dnat(gateway, gateway.dnat))
-    return result, replace(plan, reasons=(entrance, *plan.reasons))
-
-
-def _with_details(cluster: Cluster, result: TraceResult) -> TraceResult:
-    """Return the result with the nodes on its path, the age of the dropping flow, and its detailed diagnosis."""
-    flows = place_on_nodes(result.traced, result.model)
+def _detailed(cluster: Cluster, leg: Leg) -> Leg:
+    """Return a leg with the nodes on its path, the age of the dropping flow, and the cause of its end."""
+    flows = place_on_nodes(leg.traced, leg.model)
     age = None
-    if uuid := _flow_to_date(result):
-        from ko_tui.backend.model.database_log.flow_age import (
-            flow_since,
-        )  # slow to import, and only drops need it
+    outcome = leg.traced.outcome
+    if leg.diagnosis.is_by_flows and flows.decided and outcome and outcome.decided and outcome.decided.uuid:
+        from ko_tui.backend.model.database_log.flow_age import flow_since  # slow, and only drops need it
 
-        age = cluster.pool.submit(flow_since, cluster, uuid)
-    trace = result.plan.traced(flows, result.observed)
-    diagnosis = run_check(diagnose_in_detail, trace, result.model, _fix_args(result.plan.request))
-    if isinstance(diagnosis, Crash):
-        diagnosis = result.packet_diagnosis.followed_by(diagnosis)
+        age = cluster.pool.submit(flow_since, cluster, outcome.decided.uuid)
+    trace = leg.plan.traced(flows, leg.observed)
+    details = run_check(diagnose_in_detail, trace, leg.model, leg.diagnosis, _fix_args(leg.plan.request))
+    if isinstance(details, Crash):
+        return replace(leg, flows=flows)
+    diagnosis, difference = details
+    hops = swapped(leg.hops, leg.end, diagnosis.hop)
+    notes = diagnosis.notes
+    if doubt := unintended_way(trace, diagnosis, difference):
+        hops = (doubt, *hops)
+        notes = [note for note in notes if note.key != doubt.statement.key]
     if age is not None:
         since, is_older = age.result()
         flows = replace(flows, decided_since=since, decided_earlier=is_older)
-    return replace(result, flows=flows, packet_diagnosis=diagnosis)
-
-
-def _flow_to_date(result: TraceResult) -> str:
-    """Return the UUID of the flow that drops the packet, or ""."""
-    outcome = result.traced.outcome
-    if not result.explained.decided or outcome is None or outcome.decided is None:
-        return ""
-    return outcome.decided.uuid
+    return replace(leg, flows=flows, hops=hops, notes=tuple(notes), difference=difference)
 
 
 def _fix_args(request: TraceRequest) -> list[str]:

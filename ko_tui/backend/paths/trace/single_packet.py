@@ -19,7 +19,7 @@ from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.simulator import reload_simulator, update_bindings, update_simulator
 from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
 from ko_tui.backend.paths.trace.local import explain_flows, run_local, simulate_like_ovn_trace
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wrong, run_ovn_trace
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
@@ -35,7 +35,7 @@ NO_QUORUM = "no_quorum"  # the key of the note that the simulator ran in place o
 
 def trace_packet(
     cluster: Cluster, plan: TracePlan, cancel: Cancel | None, connections: Tracker | None = None
-) -> TraceResult:
+) -> Leg:
     """Trace the packet of a plan. Only the simulator can trace one that meets earlier ``connections``."""
     if not cluster.live or connections is not None:
         return _simulate(cluster, plan, cancel, connections)
@@ -62,14 +62,14 @@ def _simulate(
     cancel: Cancel | None,
     connections: Tracker | None = None,
     why: str = "",
-) -> TraceResult:
+) -> Leg:
     result = run_local(cluster, plan, cancel=cancel, connections=connections)
-    return result.with_notes(last=copy_notes(cluster, why))
+    return result.noting(last=copy_notes(cluster, why))
 
 
 def _trace_in_cluster(
     cluster: Cluster, plan: TracePlan, cancel: Cancel | None, copy_error: KoError | None
-) -> TraceResult:
+) -> Leg:
     """Run ovn-trace. Unless there is a ``copy_error``, simulate meanwhile to correct what ovn-trace gets wrong."""
     started = time.monotonic()
     if cluster.leader("sb").cut_off:
@@ -88,19 +88,19 @@ def _trace_in_cluster(
         if copy_error is not None:
             raise copy_error
         text = tr("ovn-trace is older than the database, so ko-tui traced the packet.")
-        return _simulate(cluster, plan, cancel).with_notes(last=[warning_note("old_ovn_trace", text)])
+        return _simulate(cluster, plan, cancel).noting(last=[warning_note("old_ovn_trace", text)])
     return _with_run(simulated or _explain_output(real, model, cancel, copy_error), real, started)
 
 
-def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> TraceResult:
+def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> Leg:
     result = run_local(cluster, plan, cancel=cancel)
     text = tr("The remaining server has lost quorum and rejects ovn-trace, so ko-tui traced on its data.")
-    return result.with_notes(last=[*copy_notes(cluster), warning_note(NO_QUORUM, text)])
+    return result.noting(last=[*copy_notes(cluster), warning_note(NO_QUORUM, text)])
 
 
 def _explain_output(
     real: OvnTraceRun, model: Model, cancel: Cancel | None, copy_error: KoError | None
-) -> TraceResult:
+) -> Leg:
     """Explain an output of ovn-trace that the simulator has not reproduced. The database may just have changed."""
     cluster = model.cluster
     plan = real.plan
@@ -116,7 +116,7 @@ def _explain_output(
         why = copy_error.what if copy_error else tr("A trace on the SB copy gave a different result.")
         text = tr("The result of ovn-trace may be wrong for this packet. {why}", why=why)
         notes.append(warning_note("not_checked", text))
-    return TraceResult.diagnosed(plan, explain_flows(plan, trace, model, backend=plan.lb_dst), model, notes)
+    return Leg.of(plan, explain_flows(plan, trace, model, backend=plan.lb_dst), model, notes)
 
 
 def _compares_connections(trace: Trace, model: Model) -> bool:
@@ -128,7 +128,7 @@ def _compares_connections(trace: Trace, model: Model) -> bool:
     return True
 
 
-def _with_run(result: TraceResult, real: OvnTraceRun, started: float) -> TraceResult:
+def _with_run(result: Leg, real: OvnTraceRun, started: float) -> Leg:
     """Return a result as that of a run of ovn-trace. ``started`` is in time.monotonic() seconds."""
     return replace(
         result,

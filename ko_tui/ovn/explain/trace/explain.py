@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Waypoint
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.trace import symbolic_packet, verdict
@@ -94,9 +94,9 @@ class _Walk:
         self._steps = list(steps(trace, symbolic_packet.packet_from_flow(trace.flow)))
         self._last_at_indent: dict[int, ExplainedStage] = {}
 
-    def run(self, outcome: Outcome | None) -> list[Hop]:
+    def run(self, outcome: Outcome | None) -> list[Waypoint]:
         """Explain all stages, and return the hops of the packet up to ``outcome``."""
-        hops: list[Hop] = []
+        hops: list[Waypoint] = []
         for index, step in enumerate(self._steps):
             step.branch.begin()
             if isinstance(step.node, Stage):

@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec import Struct
 
 from ko_tui.ovn.explain.dataflow import earlier_stages, registers_set
-from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, PathStep, Weight
+from ko_tui.ovn.explain.model import Effect, ExplainedStage, ExplainedTrace, PathStep, Weight
 from ko_tui.ovn.explain.trace.effect import sets_next_hop
 from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome
@@ -87,9 +87,9 @@ class Rail(Struct, frozen=True):
 
     def deciding_step(self) -> PathStep | None:
         """Return the part outside of OVN that loses the packet or may lose it, unless a stage stops it."""
-        losses = (step for step in self.trace.steps if step.kind in ("drop", "doubt"))
+        losses = (step for step in self.trace.steps if not step.passes and step.effect is not Effect.NOT_READ)
         return (
-            min(losses, key=lambda step: step.kind != "drop", default=None)
+            min(losses, key=lambda step: not step.stops, default=None)
             if self._stopping_stage() is None
             else None
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct, field
 
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import Hop
+from ko_tui.ovn.explain.model import Waypoint
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.trace.verdict import NEXT_HOP
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Block, Outcome, Stage
@@ -27,9 +27,9 @@ class _Visit(Struct):
     name: str
     notes: dict[tuple[str, ...], str] = field(default_factory=dict)
 
-    def to_hop(self) -> Hop:
+    def to_hop(self) -> Waypoint:
         translates = any(kind in _TRANSLATIONS for kind, *_ in self.notes)
-        return Hop(self.kind, self.name, "; ".join(self.notes.values()), translates=translates)
+        return Waypoint(self.kind, self.name, "; ".join(self.notes.values()), translates=translates)
 
 
 class Trail(Struct):
@@ -41,7 +41,7 @@ class Trail(Struct):
         """Return an independent trail with the same hops."""
         return Trail([_Visit(visit.kind, visit.name, dict(visit.notes)) for visit in self._visits])
 
-    def hops(self) -> list[Hop]:
+    def hops(self) -> list[Waypoint]:
         """Return the hops so far."""
         return [visit.to_hop() for visit in self._visits]
 
@@ -109,7 +109,7 @@ def _datapath_kind(block: Block) -> str:
     return "router" if first_stage.startswith("lr_") else "switch"
 
 
-def final_hop(outcome: Outcome, reason: str, other_ports: int) -> Hop | None:
+def final_hop(outcome: Outcome, reason: str, other_ports: int) -> Waypoint | None:
     """Return where the packet ends: a port, a drop, a reply or the controller. None if that is unknown.
 
     ``other_ports`` is the number of further ports that copies of the packet reach.
@@ -117,13 +117,13 @@ def final_hop(outcome: Outcome, reason: str, other_ports: int) -> Hop | None:
     match outcome.verdict:
         case Verdict.DELIVERED:
             copies = tr("and {count} more", count=other_ports) if other_ports > 0 else ""
-            return Hop("port", outcome.port, "; ".join(filter(None, (outcome.port_type, copies))))
+            return Waypoint("port", outcome.port, "; ".join(filter(None, (outcome.port_type, copies))))
         case Verdict.DROPPED:
-            return Hop("drop", _drop_location(outcome), tr("dropped: {reason}", reason=reason))
+            return Waypoint("drop", _drop_location(outcome), tr("dropped: {reason}", reason=reason))
         case Verdict.REPLIED:
-            return Hop("reply", outcome.port, reason)
+            return Waypoint("reply", outcome.port, reason)
         case Verdict.CONTROLLER:
-            return Hop("controller", outcome.datapath, reason)
+            return Waypoint("controller", outcome.datapath, reason)
     return None
 
 

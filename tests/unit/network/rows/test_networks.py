@@ -10,10 +10,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request, trace_whole_path
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.return_path import trace_return_path
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import check_all_rows, row_differences
 from tests.support.recordings import FOLDER, read_records
@@ -261,10 +260,12 @@ def test_a_lost_reply_names_the_missing_row() -> None:
     lost = [("Logical_Flow", row["_uuid"], None) for row in flows if row["priority"] == 31000]
     uncached(session)._databases["sb"] = south.changed(lost)
     without(POLICY, '"ip4.dst == 10.18.0.0/24"')(cluster)
-    path = trace_return_path(session, trace_request(session, parse_line("central/batch default/client icmp")))
-    assert path is not None
-    difference = path.result.diagnosis.network_difference
-    assert difference is not None and (difference.object, difference.title) == ("central-net", path.why)
+    path = trace_reply(session, trace_request(session, parse_line("central/batch default/client icmp")))
+    difference = path.failed_reply.difference
+    assert difference is not None and (difference.object, difference.title) == (
+        "central-net",
+        path.diagnosis.deciding.facts["reason"],
+    )
 
 
 def test_a_source_route_to_the_router_itself_is_not_blamed(shared: ChangedCluster) -> None:

@@ -13,11 +13,11 @@ from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
+from ko_tui.backend.paths.connection.tracing import trace_one_path
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import check_request, parse_words
-from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.verdict import Verdict
@@ -265,7 +265,7 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
         for source in ("default/client", "pay-ments/api", "pay-ments/db", "shop/multi")
     }
     stale, missing, allowed, blocked = (
-        run_trace(session, make_plan(session, request)).diagnosis for request in requests.values()
+        trace_one_path(session, make_plan(session, request)).diagnosis for request in requests.values()
     )
     assert (stale.verdict, missing.verdict) == (Verdict.DELIVERED, Verdict.DROPPED)
     assert [note.key for note in stale.notes] == ["drift.policy_too_open"]
@@ -274,7 +274,7 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
     assert [cause.key for cause in missing.causes] == ["drift.policy_too_closed"]
     assert (allowed.notes, [cause.key for cause in blocked.causes]) == ([], ["network_policy"])
     to_dns = check_request(parse_words(["9lives/cat", "svc/kube-system/kube-dns", "udp", "53"]))
-    (cause,) = run_trace(session, make_plan(session, to_dns)).diagnosis.causes
+    (cause,) = trace_one_path(session, make_plan(session, to_dns)).diagnosis.causes
     assert cause.key == "drift.policy_too_closed"
 
     results = {result.source.key: result for result in reach(session, requests["shop/multi"])}
@@ -299,7 +299,7 @@ def test_a_trace_that_follows_the_policies_compares_no_rows(
         "central/batch shop/legacy",
         "default/client pay-ments/db tcp 5432",
     ):
-        run_trace(cluster.session, make_plan(cluster.session, check_request(parse_words(line.split()))))
+        trace_one_path(cluster.session, make_plan(cluster.session, check_request(parse_words(line.split()))))
 
 
 def test_an_old_release_marks_the_groups_of_nodes_as_policies(
@@ -330,5 +330,5 @@ def test_policy_that_does_not_decode_is_unknown(
     assert not faults(cluster)
     assert any(POLICY in item.reason and item.is_error for item in uncompared(check_all_rows(session)))
     plan = make_plan(session, check_request(parse_words(["pay-ments/api", WEB_PODS[0], "tcp", "80"])))
-    findings = run_trace(session, plan).diagnosis.findings
+    findings = trace_one_path(session, plan).diagnosis.findings
     assert Severity.UNKNOWN in {finding.severity for finding in findings}

@@ -10,11 +10,12 @@ from ko_tui.backend.model.facts.port_bindings import last_bindings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import cached_names
 from ko_tui.backend.model.simulator import has_current_simulator
+from ko_tui.backend.paths.connection.crashed_checks import crash_hops
+from ko_tui.backend.paths.connection.model import Connection, Path
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
-from ko_tui.backend.paths.trace.crashed_checks import with_crashes
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.paths.trace.local import check_simulation, simulator_options
-from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.plan import UNKNOWN_MAC, plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
@@ -48,7 +49,7 @@ def adapt_plan(cluster: Cluster, plan: TracePlan, request: TraceRequest) -> Trac
     return replace(adapted, request=request, reasons=reasons, commands=plan.commands)
 
 
-def trace_by_flows(cluster: Cluster, plan: TracePlan) -> TraceResult | None:
+def trace_by_flows(cluster: Cluster, plan: TracePlan) -> Connection | None:
     """Return the verdict by the flows and the two endpoints alone; None unless a current simulator is loaded.
 
     Raises UsageError for an invalid packet, and TraceFailedError.
@@ -56,15 +57,15 @@ def trace_by_flows(cluster: Cluster, plan: TracePlan) -> TraceResult | None:
     if not has_current_simulator(cluster):
         return None
 
-    def simulate(plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
+    def simulate(plan: TracePlan, connections: Tracker | None = None) -> Leg:
         return _simulate(cluster, plan, connections)
 
     with collecting_crashes() as crashes:
         result = trace_deciding_packet(trace_worst_next_hop(simulate(plan), simulate), simulate)
-    return with_crashes(result, crashes)
+    return Connection((Path.of(result),), shared=crash_hops(crashes))
 
 
-def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) -> TraceResult:
+def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) -> Leg:
     with lock_simulator(cluster) as simulator:
         simulation = simulator.run(None, plan.packet.microflow(), simulator_options(plan, connections))
         if connections is None:
@@ -76,4 +77,4 @@ def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) ->
         stop_at_unbound_ports(trace, plan.packet.inport, bindings)
     model = Model(None)
     flows = explain_trace(trace, names=cached_names(cluster, plan.source, plan.destination))
-    return TraceResult.diagnosed(plan, flows, model, engine="local", connections=simulation.tracker)
+    return Leg.of(plan, flows, model, engine="local", connections=simulation.tracker)

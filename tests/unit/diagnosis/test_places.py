@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import permutations
 from typing import Any
 
 import pytest
@@ -12,16 +13,18 @@ from ko_tui.backend.access.source import ExecTimeoutError, ForbiddenError, NotFo
 from ko_tui.backend.model.facts import ports
 from ko_tui.backend.model.facts.port_bindings import PortBindings
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.paths.diagnosis import endpoint_rules, exit_rules, route_rules, service_rules
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_path
+from ko_tui.backend.paths.diagnosis import endpoint_rules, exit_rules, places, route_rules, service_rules
 from ko_tui.backend.paths.diagnosis.details import TUNNEL_NOT_SHOWN
-from ko_tui.backend.paths.diagnosis.model import flow_notes
-from ko_tui.backend.paths.diagnosis.rules import RULES, decide, diagnose, logical_flows
+from ko_tui.backend.paths.diagnosis.model import Diagnosis, flow_notes
+from ko_tui.backend.paths.diagnosis.places import Place, Rule, visit_places
 from ko_tui.backend.paths.diagnosis.traced_packet import EcmpSplit, Observations, TracedPacket
+from ko_tui.backend.paths.hops import last_described, obstacle
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.errors import PolicyRefusal
-from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.explain.model import Effect, ExplainedTrace
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.trace_model import Outcome, Trace
 from ko_tui.ovn.packet import Packet, Protocol
@@ -60,6 +63,15 @@ def delivered(destination: Endpoint = SERVER, to: str = SERVER.lsp, **fields: An
     trace = Trace("", outcomes=outcomes, verdict=Verdict.DELIVERED)
     flows = ExplainedTrace(trace, Verdict.DELIVERED, "OVN allows it.", outcomes=outcomes)
     return TracedPacket(replace(packet, **fields), CLIENT, destination, flows, requested=destination.key)
+
+
+def diagnose(trace: TracedPacket) -> Diagnosis:
+    hops, notes = visit_places(trace, Model(None))
+    return Diagnosis(obstacle(hops) or last_described(hops), notes)
+
+
+def finding_with(verdict: Verdict) -> Rule:
+    return lambda _trace, _model: verdict_finding(str(verdict), verdict, "")
 
 
 CASES = {
@@ -101,25 +113,35 @@ def test_a_rule_finds_its_fault(key: str) -> None:
     finding = rule(trace, Model(None))
     assert (finding.key, finding.verdict) == (key, verdict)
     assert "{" not in finding.title + finding.next_step
-    assert diagnose(trace, Model(None)).findings[0] == finding
+    assert finding in diagnose(trace).findings
 
 
 def test_no_rule_applies_to_a_healthy_packet() -> None:
-    diagnosis = diagnose(delivered(), Model(None))
+    diagnosis = diagnose(delivered())
     assert [finding.key for finding in diagnosis.findings] == ["output"]
     assert diagnosis.is_by_flows
     assert diagnosis.reason_key == ""
 
 
-def test_the_flows_decide_last() -> None:
-    assert RULES[-1] is logical_flows
-    assert len(set(RULES)) == len(RULES)
+@pytest.mark.parametrize("verdicts", list(permutations([Verdict.LEFT, Verdict.UNKNOWN, Verdict.DROPPED])))
+def test_the_order_of_checks_does_not_matter(
+    monkeypatch: pytest.MonkeyPatch, verdicts: list[Verdict]
+) -> None:
+    monkeypatch.setattr(places, "AFTER_TABLES", [Place("node", list(map(finding_with, verdicts)))])
+    assert diagnose(delivered()).hop.effect is Effect.STOPS
 
 
-def test_rules_after_the_first_verdict_do_not_run() -> None:
-    rules = (endpoint_rules.reply, endpoint_rules.ended_pod, lambda *_: pytest.fail("it ran"))
-    trace = delivered(replace(SERVER, phase="Succeeded"), ct=("est,rpl",))
-    assert [finding.key for finding in decide(trace, Model(None), rules)[0].findings] == ["answer", "ended"]
+@pytest.mark.parametrize(("found", "cause"), list(permutations([Verdict.DELIVERED, Verdict.DROPPED])))
+def test_a_cause_cannot_change_the_effect(
+    monkeypatch: pytest.MonkeyPatch, found: Verdict, cause: Verdict
+) -> None:
+    monkeypatch.setattr(places, "AFTER_TABLES", [Place("node", [finding_with(found)], [finding_with(cause)])])
+    assert diagnose(delivered()).verdict is found
+
+
+def test_a_place_that_is_not_reached_is_not_checked(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(places, "AFTER_TABLES", [Place("node", [lambda *_: pytest.fail("it ran")])])
+    assert diagnose(delivered(replace(SERVER, phase="Succeeded"))).reason_key == "ended"
 
 
 def raising(error: Exception) -> Any:
@@ -138,9 +160,12 @@ def raising(error: Exception) -> Any:
         (ExecTimeoutError("late", begun=False), ["unread"], Verdict.UNKNOWN),
     ],
 )
-def test_failed_read_of_any_rule_is_reported(error: Exception, notes: list[str], verdict: Verdict) -> None:
-    decision, unread = decide(delivered(), Model(None), (raising(error), logical_flows))
-    assert [note.key for note in unread] == notes
+def test_failed_read_of_any_rule_is_reported(
+    monkeypatch: pytest.MonkeyPatch, error: Exception, notes: list[str], verdict: Verdict
+) -> None:
+    monkeypatch.setattr(places, "AFTER_TABLES", [Place("node", [raising(error)])])
+    decision = diagnose(delivered())
+    assert [note.key for note in decision.notes] == notes
     assert decision.verdict is verdict
 
 
@@ -163,7 +188,7 @@ def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.Monke
 def test_the_note_on_a_gateway_has_its_key() -> None:
     session = changed_model()
     result = trace_request(session, parse_line("default/dhcp-pod 8.8.8.8 icmp"))
-    assert TUNNEL_NOT_SHOWN in {note.key for note in flow_notes(explain_trace(result.flows.trace))}
+    assert TUNNEL_NOT_SHOWN in {note.key for note in flow_notes(explain_trace(result.leg.flows.trace))}
     assert result.diagnosis.find({TUNNEL_NOT_SHOWN}) is None
 
 
@@ -179,7 +204,7 @@ def test_the_path_of_a_packet_to_its_sender_is_only_the_sender(ends: str) -> Non
     session = changed_model()
     result = trace_request(session, parse_line(f"{ends} tcp 22"))
     assert result.diagnosis.deciding.key == "to_itself"
-    assert [hop.name for hop in result.whole.hops] == [result.plan.source.lsp]
+    assert [hop.name for hop in result.explained.hops] == [result.plan.source.lsp]
 
 
 @pytest.mark.parametrize(("state", "key"), [("new", "own_address"), ("est,rpl", "routed_out")])

@@ -15,13 +15,14 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.paths.diagnosis.model import NextStep
+from ko_tui.backend.paths.connection.crashed_checks import trace_check
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
-from ko_tui.backend.paths.trace.crashed_checks import trace_check
-from ko_tui.backend.paths.trace.model import TraceResult
-from ko_tui.i18n import join, tr
+from ko_tui.backend.paths.trace.model import Leg
+from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_family, in_networks, split_addresses
 from ko_tui.ovn.packet import IP_PROTOCOLS, split_port
 from ko_tui.ovn.verdict import Verdict
@@ -31,10 +32,15 @@ _ROUTER_ADDRESSES = {4: "169.254.0.1", 6: "fe80::1"}  # likewise
 
 
 @trace_check
-def with_external_arp(cluster: Cluster, result: TraceResult) -> TraceResult:
-    """Return a working trace as unknown if it depends on the ARP cache of a physical router."""
-    if result.works is False or result.connections is None or result.plan.packet.protocol not in IP_PROTOCOLS:
-        return result
+def check_external_arp(cluster: Cluster, connection: Connection) -> Connection:
+    """Return a connection with a hop for the ARP cache of a physical router, if it depends on that."""
+    result = connection.leg
+    if (
+        connection.works is False
+        or result.connections is None
+        or result.plan.packet.protocol not in IP_PROTOCOLS
+    ):
+        return connection
     for port, address in _external_addresses(result):
         resolution = _request_from_outside(cluster, result, port, address)
         if (
@@ -42,22 +48,11 @@ def with_external_arp(cluster: Cluster, result: TraceResult) -> TraceResult:
             and (option := _option_to_flood(resolution))
             and not _is_answered(resolution, (port, result.plan.packet.inport, *result.traced.outputs))
         ):
-            return _with_finding(result, _finding(cluster, address, option))
-    return result
+            return connection.depending_on(Hop.of("neighbour", address, _finding(address, option)))
+    return connection
 
 
-def _with_finding(result: TraceResult, finding: Finding) -> TraceResult:
-    """Return a trace with a finding as its verdict, or as a note if the verdict is unknown for another reason."""
-    if not result.works:
-        return result.with_later_notes(
-            warning_note(finding.key, join(" ", (finding.title, finding.next_step)))
-        )
-    steps = (NextStep(finding.key, finding.next_step),)
-    diagnosis = replace(result.packet_diagnosis.preceded_by(finding), next_steps=steps)
-    return replace(result, packet_diagnosis=diagnosis, return_path=None, is_end_to_end=False)
-
-
-def _external_addresses(result: TraceResult) -> Iterator[tuple[str, str]]:
+def _external_addresses(result: Leg) -> Iterator[tuple[str, str]]:
     """Yield each address that the cluster may have on a physical network, after a port of that switch."""
     plan = result.plan
     trace = plan.traced(result.flows.resumed or result.flows)
@@ -71,9 +66,7 @@ def _external_addresses(result: TraceResult) -> Iterator[tuple[str, str]]:
         yield from ((nic.lsp, split_port(gateway.snat.to[0])[0]) for nic in pod_endpoints(gateway.pod))
 
 
-def _request_from_outside(
-    cluster: Cluster, result: TraceResult, port: str, address: str
-) -> Resolution | None:
+def _request_from_outside(cluster: Cluster, result: Leg, port: str, address: str) -> Resolution | None:
     """Trace a request on the switch of a port; None without a physical network, or if the address is routed."""
     localnet = known_bindings(result.model).localnet_of(port)
     if not localnet:
@@ -108,7 +101,7 @@ def _is_answered(resolution: Resolution, owners: Sequence[str]) -> bool:
     return bool(resolution.mac or set(owners).intersection(resolution.trace.traced.outputs))
 
 
-def _finding(cluster: Cluster, address: str, option: str) -> Finding:
+def _finding(address: str, option: str) -> Finding:
     from ko_tui.backend.network.difference import nbctl_command  # loads the comparisons
 
     title = tr(
@@ -117,9 +110,7 @@ def _finding(cluster: Cluster, address: str, option: str) -> Finding:
         protocol="ND" if ":" in address else "ARP",
         address=address,
     )
-    command = cluster.options.add_cluster_flags(
-        nbctl_command("set", "NB_Global", ".", f"options:{option}=true")
-    )
+    command = nbctl_command("set", "NB_Global", ".", f"options:{option}=true")
     advice = tr(
         "Flood these requests, unless a node has hundreds of ports in one underlay subnet: {command}",
         command=command,

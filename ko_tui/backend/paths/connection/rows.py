@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.paths.diagnosis.wording import worded
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.explain.model import ExplainedStage, PathStep, Weight
 from ko_tui.ovn.explain.trace.effect import sets_next_hop
 from ko_tui.ovn.explain.trace.rail import Rail, RailRow, make_rail
@@ -17,20 +19,19 @@ from ko_tui.ovn.verdict import Verdict
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.recorded import PointCounts
-    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.connection.model import Connection
     from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 
 
 class WholePath(Struct, frozen=True, dict=True):
     """The path of a trace. The stages of a lost reply are numbered after those of the request."""
 
-    result: TraceResult
+    result: Connection
     shows_tables: bool = False
 
     @cached_property
     def request(self) -> Rail:
-        whole = self.result.whole
-        return make_rail(replace(whole, rule_verdict=None) if self.result.failed_reply else whole)
+        return make_rail(self.result.explained)
 
     @cached_property
     def reply(self) -> Rail | None:
@@ -118,11 +119,7 @@ class WholePath(Struct, frozen=True, dict=True):
 
     @property
     def is_lost_before_stages(self) -> bool:
-        deciding = self.result.diagnosis.of_packet
-        is_dropped = any(
-            step.kind == "drop" and step.part != "dns" for step in self.result.flows.steps_before
-        )
-        return is_dropped and deciding.verdict is Verdict.DROPPED
+        return any(step.stops and step.part != "dns" for step in self.result.explained.steps_before)
 
     def _with_tables(
         self, rows: Sequence[RailRow], datapath: DatapathTrace, is_unfolded: bool
@@ -154,11 +151,14 @@ class WholePath(Struct, frozen=True, dict=True):
             yield row
 
 
-def _lost_reply(reply: TraceResult, request: TraceResult) -> Rail:
+def _lost_reply(reply: Leg, request: Connection) -> Rail:
     """Return the rail of a lost reply. If it is misrouted, the stage that chose its last next hop is the drop."""
     rail = make_rail(
         replace(
-            reply.whole, rule_verdict=Verdict.DROPPED, target=request.plan.client.display_key, resumed=None
+            worded(reply.flows, reply.diagnosis, reply.end),
+            rule_verdict=Verdict.DROPPED,
+            target=request.plan.client.display_key,
+            resumed=None,
         )
     )
     routes = [index for index in rail.path if sets_next_hop(rail.stages[index])]

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
-from ko_tui.backend.access.source import Cancel, NotFoundError
+from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.names.lookup import (
     endpoint_of_port,
@@ -21,22 +20,21 @@ from ko_tui.backend.model.names.lookup import (
     owner_of_address,
     service_ports,
 )
+from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.paths.diagnosis.details import with_cluster_options
+from ko_tui.backend.paths.connection.model import Path
 from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
-from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, UNCONFIRMED, NextStep
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
 from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
-from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep
+from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request
-from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.output.trace_model import REMOTE
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
@@ -45,62 +43,79 @@ REPLY_STATE = ("est,rpl",) * 4  # for each pass through conntrack
 TCP_SYN_ACK = 0x12
 
 
-def trace_return_path(
-    cluster: Cluster,
-    result: TraceResult,
-    *,
-    cancel: Cancel | None = None,
-    known: Mapping[str, Endpoint] = {},
-    run: Callable[..., TraceResult] = run_trace,
-    reads_kernels: bool = False,
-) -> ReturnPath | None:
-    """Trace the reply of a delivered packet. Raises ClusterError.
+def walk_reply(
+    path: Path, trace: TraceLeg, known: Mapping[str, Endpoint] = {}, *, reads_kernels: bool = False
+) -> Path:
+    """Return a path with the hops of its reply; unchanged if that cannot be traced. Raises ClusterError.
 
-    Returns None if the reply cannot be traced, or if the verdict on a Service already includes the replies. ``known``
-    are endpoints by key, which saves lookups. ``run`` traces a plan as :func:`run_trace` does.
-    With ``reads_kernels``, the caller corrects a loss that the NAT of a node prevents.
+    ``known`` are endpoints by key, which saves lookups. With ``reads_kernels``, the caller corrects a loss that the
+    NAT of a node prevents.
     """
-    if result.flows.endpoints or result.continued is not None or not has_traceable_reply(result):
-        return None
+    request = path.legs[0]
+    if (
+        len(path.legs) > 1
+        or path.end.stops
+        or request.end.part == "sender"
+        or not has_traceable_reply(request)
+    ):
+        return path
     try:
-        plan = _plan_traceable_reply(cluster, result, known)
+        plan = _plan_traceable_reply(request.model.cluster, request, known)
     except WrongGatewayError as error:
-        steps = (NextStep("wrong_gateway", error.next_step),)
-        advised = replace(result, packet_diagnosis=replace(result.packet_diagnosis, next_steps=steps))
-        return ReturnPath(advised, error.what, steps)
-    if plan is None:
-        return None
-    reply = run(cluster, plan, cancel=cancel, connections=result.connections)
-    if _waits_for_router_outside(reply, result.plan.source):
-        return None
-    if not reads_kernels and _depends_on_masquerade(reply, result):
+        return replace(path, reply=(_loss("route", error.what, NextStep("wrong_gateway", error.next_step)),))
+    reply = trace(plan, connections=request.connections) if plan else None
+    if reply is None or _waits_for_router_outside(reply, request.plan.source):
+        return path
+    if not reads_kernels and _depends_on_masquerade(reply, request):
+        node = request.plan.source.node
         title = tr(
-            "It leaves by another node, unless {node} masquerades the client. That was not read.",
-            node=result.plan.source.node,
+            "It leaves by another node, unless {node} masquerades the client. That was not read.", node=node
         )
-        return ReturnPath(reply.with_verdict(verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title)), "")
-    why = why_reply_is_lost(reply, result)
-    if why:
-        return ReturnPath(_with_steps_for_loss(reply, result.plan.source), why, ())
-    return ReturnPath(reply, why, _steps_after_reply(result, plan.source))
+        end: Hop | None = Hop.unread(
+            "nat", node, verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title)
+        ).in_reply()
+    else:
+        end = _reply_obstacle(reply, request)
+    return replace(
+        path,
+        reply=(*(hop for hop in reply.hops if hop.passes), *filter(None, [end])),
+        reply_leg=reply,
+        next_steps=_steps_after_reply(request, reply.plan.source),
+        simulations=path.simulations + reply.steps,
+    )
 
 
-def _with_steps_for_loss(reply: TraceResult, sender: Endpoint) -> TraceResult:
-    steps = reply.packet_diagnosis.next_steps or (next_step("endpoint"),)
-    if route := _diverting_route(reply, sender):
-        steps = (with_cluster_options(NextStep(route.key, route.next_step), reply.model),)
-    return replace(reply, packet_diagnosis=replace(reply.packet_diagnosis, next_steps=steps))
+def _reply_obstacle(reply: Leg, request: Leg) -> Hop | None:
+    """Return the hop that keeps a reply from the socket of the client, or may."""
+    end = reply.end
+    sender = request.plan.source
+    if sender.lsp in reply.traced.outputs:
+        if not end.stops:
+            return ignored_reply(reply, request) or (None if end.passes else end.in_reply())
+        return lost_reply(reply, end.statement.title)
+    if reply.traced.reason == REMOTE and is_of_problem(end.statement) and not (end.stops or reply.difference):
+        return end.in_reply()  # another zone decides
+    if not reply.difference and (route := diverting_route(reply.traced, reply.model, sender)):
+        return replace(lost_reply(reply, route.title), next_steps=(NextStep(route.key, route.next_step),))
+    return lost_reply(reply, _why_lost(reply, sender))
 
 
-def _diverting_route(reply: TraceResult, sender: Endpoint) -> Finding | None:
-    """Return the route that takes a reply to another port, unless it is only used in place of a missing row."""
-    last = reply.parts[-1]
-    return None if last.diagnosis.network_difference else diverting_route(last.traced, last.model, sender)
+def lost_reply(reply: Leg, why: str) -> Hop:
+    """Return the end of a leg as the hop that loses a reply. ``why`` is the end of a sentence."""
+    end = reply.end
+    loss = _loss(end.part, why, *(end.next_steps or [next_step("endpoint")]))
+    finding = replace(loss.statement, cause=reply.diagnosis.cause_object or end.statement.cause)
+    if not end.stops:
+        return replace(loss, place=end.place, finding=finding)
+    return replace(end, finding=finding, causes=(), next_steps=loss.next_steps)
 
 
-def _plan_traceable_reply(
-    cluster: Cluster, result: TraceResult, known: Mapping[str, Endpoint]
-) -> TracePlan | None:
+def _loss(part: str, why: str, *steps: NextStep) -> Hop:
+    finding = verdict_finding(LOST_REPLY, Verdict.DROPPED, tr("Reply lost: {reason}", reason=why))
+    return replace(Hop.of(part, "", finding), next_steps=steps)
+
+
+def _plan_traceable_reply(cluster: Cluster, result: Leg, known: Mapping[str, Endpoint]) -> TracePlan | None:
     """Return the plan of the reply; None if something outside of OVN decides where it enters."""
     try:
         request = reply_request(cluster, result, known)
@@ -118,7 +133,7 @@ def _plan_traceable_reply(
     return plan
 
 
-def _depends_on_masquerade(reply: TraceResult, request: TraceResult) -> bool:
+def _depends_on_masquerade(reply: Leg, request: Leg) -> bool:
     """Return whether the reply to a client outside leaves by another node than the one that translated its request.
 
     Kube-OVN masquerades such a client for a subnet with a centralized gateway, also for a Local Service.
@@ -131,25 +146,22 @@ def _depends_on_masquerade(reply: TraceResult, request: TraceResult) -> bool:
     return any(port.startswith(NODE_PORT) and port != plan.source.lsp for port in reply.traced.outputs)
 
 
-def _waits_for_router_outside(reply: TraceResult, client: Endpoint) -> bool:
+def _waits_for_router_outside(reply: Leg, client: Endpoint) -> bool:
     """Return whether the reply to a client outside waits for the MAC address of a next hop on a physical network."""
     if reply.diagnosis.verdict is not Verdict.CONTROLLER or client.kind != "address":
         return False
     return any(port in known_bindings(reply.model).networks for _, port, _ in reply.flows.trace.passed)
 
 
-def _steps_after_reply(result: TraceResult, responder: Endpoint) -> tuple[NextStep, ...]:
+def _steps_after_reply(request: Leg, responder: Endpoint) -> tuple[NextStep, ...]:
     """Return the next steps of a request whose reply arrives. The last one no longer suggests to check the reply."""
-    steps = result.packet_diagnosis.next_steps
-    if not steps or responder.kind not in ("pod", "vm"):
-        return ()
-    return (
-        *steps[:-1],
-        with_cluster_options(capture_step("answered", responder.key, result.model), result.model),
-    )
+    steps = request.end.next_steps
+    if not steps or request.difference or responder.kind not in ("pod", "vm"):
+        return steps
+    return (*steps[:-1], capture_step("answered", responder.key, request.model))
 
 
-def has_traceable_reply(result: TraceResult) -> bool:
+def has_traceable_reply(result: Leg) -> bool:
     """Return whether the packet opens a connection and arrives at one port, so that its reply can be traced.
 
     Conntrack reverses a translated source address, and only a simulated trace has conntrack.
@@ -162,69 +174,50 @@ def has_traceable_reply(result: TraceResult) -> bool:
     return len(trace.outputs) == 1 and (keeps_source or result.connections is not None)
 
 
-def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
-    """Return why a reply does not reach the sender of the request, as the end of a sentence; "" if it does."""
-    sender = request.plan.source
-    outputs = reply.parts[-1].flows.trace.outputs
-    if sender.lsp in outputs:  # the flows deliver it, but a problem can affect one direction
-        drops = (
-            part.diagnosis.of_packet for part in reply.parts if part.diagnosis.verdict is Verdict.DROPPED
-        )
-        return next((drop.title for drop in drops if is_of_problem(drop)), "") or why_ignored(reply, request)
-    if reply.diagnosis.deciding.key == UNCONFIRMED:
-        return ""  # see ``ReturnPath.doubt``
-    explained = reply.whole
-    if difference := reply.parts[-1].diagnosis.network_difference:
-        return difference.title  # the route that the reply takes instead is not at fault
-    last = reply.parts[-1]
-    if last.traced.reason == REMOTE and is_of_problem(problem := last.diagnosis.of_packet):
-        return problem.title if problem.verdict is Verdict.DROPPED else ""  # see ``ReturnPath.doubt``
-    if route := _diverting_route(reply, sender):
-        return route.title
-    if not explained.arrives:
-        return explained.cause or explained.reason or explained.headline
-    if reply.diagnosis.deciding.key in ("rerouted_out", "routed_out"):
-        return reply.diagnosis.headline
-    ports = ", ".join(dict.fromkeys(outputs))
-    family = request.plan.packet.family
-    target = explained.last_packet.get(f"ip{family}.dst", "")
-    if target in sender.ips and receiver_has_address(last.traced, last.model, target):
+def _why_lost(reply: Leg, sender: Endpoint) -> str:
+    """Return why a reply does not reach the port of the sender, as the end of a sentence."""
+    trace = reply.traced
+    finding = reply.end.statement
+    if reply.difference:
+        return reply.difference.title  # the route that the reply takes instead is not at fault
+    if not reply.diagnosis.arrives or finding.key in ("rerouted_out", "routed_out"):
+        reason = reply.diagnosis.is_by_flows and reply.flows.reason
+        return next((cause.title for cause in reply.end.causes), reason or finding.title)
+    ports = ", ".join(trace.outputs)
+    target = trace.last_address()
+    if target in sender.ips and receiver_has_address(trace, reply.model, target):
         return tr("it goes to {port}, which also has the address {address}", port=ports, address=target)
-    source = explained.last_packet.get(f"ip{family}.src", "")
-    return tr("it leaves via port {port} with the source address {source}", port=ports, source=source)
-
-
-def why_ignored(reply: TraceResult, request: TraceResult) -> str:
-    """Return why the client's socket does not accept a reply; "" if it does, or if NAT was not simulated."""
-    packet = request.plan.packet
-    source = reply.traced.last_address("src")
-    if request.connections is None or request.continued or source in ("", packet.ip_dst):
-        return ""
-    if request.traced.last_address() == packet.ip_dst:
-        return ""
-    if stage := stateless_stage(reply):
-        return tr(
-            "an allow-stateless ACL of {switch} ({match}) makes it skip NAT, so it comes from {source}, not {address}",
-            switch=stage.datapath,
-            match=stage.stage.match,
-            source=source,
-            address=packet.ip_dst,
-        )
     return tr(
-        "it comes from {source}, not {address}, so the client ignores it",
-        source=source,
-        address=packet.ip_dst,
+        "it leaves via port {port} with the source address {source}",
+        port=ports,
+        source=trace.last_address("src"),
     )
 
 
-def stateless_stage(result: TraceResult) -> ExplainedStage | None:
-    """Return the last stage in which an allow-stateless ACL matches a packet."""
-    return next(
-        (step for step in reversed(result.flows.stages) if STATELESS_ACTION in step.stage.actions), None
+def ignored_reply(reply: Leg, request: Leg) -> Hop | None:
+    """Return the loss of a reply from another address than the client expects; None if NAT was not simulated."""
+    address = request.plan.packet.ip_dst
+    source = reply.traced.last_address("src") or address
+    if request.connections is None or address in (source, request.traced.last_address()):
+        return None
+    for stage in reversed(reply.flows.stages):
+        if STATELESS_ACTION in stage.stage.actions:
+            why = tr(
+                "an allow-stateless ACL of {switch} ({match}) makes it skip NAT, so it comes from {source}, "
+                "not {address}",
+                switch=stage.datapath,
+                match=stage.stage.match,
+                source=source,
+                address=address,
+            )
+            return _loss("nat", why, next_step("acl", switch=stage.datapath))
+    why = tr(
+        "it comes from {source}, not {address}, so the client ignores it", source=source, address=address
     )
+    return _loss("nat", why, next_step("endpoint"))
 
 
-def reply_request(cluster: Cluster, result: TraceResult, known: Mapping[str, Endpoint] = {}) -> TraceRequest:
+def reply_request(cluster: Cluster, result: Leg, known: Mapping[str, Endpoint] = {}) -> TraceRequest:
     """Return the request for the reply of a packet. ``known`` are endpoints by key.
 
     Raises UsageError if the packet was not delivered to a known endpoint.
@@ -257,7 +250,7 @@ def reply_request(cluster: Cluster, result: TraceResult, known: Mapping[str, End
     )
 
 
-def _receiving_port(result: TraceResult) -> str:
+def _receiving_port(result: Leg) -> str:
     """Return the port that replies to a packet. Raises UsageError if no reply can be traced."""
     packet = result.plan.packet
     delivered = (outcome for outcome in result.flows.outcomes if outcome.verdict is Verdict.DELIVERED)

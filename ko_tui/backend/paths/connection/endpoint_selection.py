@@ -1,0 +1,91 @@
+"""Note which endpoints of a Service a client can get: only some of them, or always the same.
+
+Upstream OVN hashes each connection. The OVN of Kube-OVN 1.14 and 1.15 is patched to hash only the source address
+(dist/images/Dockerfile.base), which shows in the OpenFlow groups of a node, but not in the logical flows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.facts.services import host_of
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.flows.groups import node_groups
+from ko_tui.backend.model.packet_findings import info_note, warning_note
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.services.endpoints import backend_pods, ready_endpoints
+from ko_tui.backend.paths.connection.explanation import endpoint_names
+from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.diagnosis.model import SOURCE_HASH
+from ko_tui.backend.paths.diagnosis.service_rules import served_port
+from ko_tui.backend.paths.trace.model import Leg
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.listings import OpenFlowGroup
+from ko_tui.util.regex import regex
+
+_SOURCE_FIELDS = {4: "ip_src", 6: "ipv6_src"}
+_ADDRESS_FIELDS = {"ip_src", "ipv6_src", "ip_dst", "ipv6_dst"}  # the same in all connections to a Service
+_HASH_FIELDS = regex(r'\bct_lb\w*\(.*hash_fields="([^"]*)"')
+
+
+def selection_notes(cluster: Cluster, result: Connection, cancel: Cancel | None) -> Iterator[Finding]:
+    """Yield the notes on how a load balancer of OVN selects the endpoint."""
+    leg = result.leg
+    if leg.plan.proxied:
+        return
+    if result.works and not cluster.is_past:
+        yield from _omitted_endpoints(cluster, leg)
+    fields = (
+        (_fields_in_flows(leg) or _fields_on_node(cluster, leg, cancel))
+        if len(leg.service_endpoints) > 1
+        else ()
+    )
+    if _SOURCE_FIELDS[leg.plan.packet.family] in fields and _ADDRESS_FIELDS.issuperset(fields):
+        text = tr(
+            "The endpoint is selected by a hash of the source address only, so all connections from {source} go to "
+            "the same one. It may not be the one shown.",
+            source=leg.plan.packet.ip_src,
+        )
+        yield info_note(SOURCE_HASH, text, fields=sorted(fields))
+
+
+def _omitted_endpoints(cluster: Cluster, leg: Leg) -> Iterator[Finding]:
+    """Yield a note on the ready endpoints that the flow does not balance to. Every connection still works."""
+    service = leg.plan.service
+    used = set(map(host_of, leg.service_endpoints))
+    port = served_port(leg.traced)
+    ready = read_or((), ready_endpoints, cluster, service, port.name, leg.plan.packet.family) if port else ()
+    omitted = [endpoint.address for endpoint in ready if host_of(endpoint.address) not in used]
+    if len(omitted) in (0, len(ready)):
+        return
+    pods = backend_pods(cluster, service)
+    names = endpoint_names({address: pods.get(host_of(address), "") for address in omitted})
+    title = tr(
+        "OVN sends no connections to {count} of {total} ready endpoints of {end}: {endpoints}.",
+        count=len(omitted),
+        total=len(ready),
+        end=service.key,
+        endpoints=names,
+    )
+    yield warning_note("omitted_endpoints", title)
+
+
+def _fields_in_flows(result: Leg) -> Collection[str]:
+    """Return the ``selection_fields`` of the load balancer on the packet's path."""
+    actions = (action for step in result.flows.stages for action in step.stage.actions)
+    return next((match[1].split(",") for match in map(_HASH_FIELDS.search, actions) if match), ())
+
+
+def _fields_on_node(cluster: Cluster, result: Leg, cancel: Cancel | None) -> Collection[str]:
+    """Return the fields that the sender's node hashes for the Service; none if they are not known."""
+    node = result.plan.source.node
+    groups = node_groups(cluster, node, cancel)
+    return hashed_fields(groups, result.service_endpoints) if groups else ()
+
+
+def hashed_fields(groups: Sequence[OpenFlowGroup], endpoints: Collection[str]) -> Collection[str]:
+    """Return the fields of the groups that balance over exactly these endpoints; none if the groups disagree."""
+    fields = {group.hash_fields for group in groups if set(group.backends) == set(endpoints)}
+    return fields.pop() if len(fields) == 1 else ()

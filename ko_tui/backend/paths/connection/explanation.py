@@ -1,0 +1,161 @@
+"""Explain the outcome of a connection. These functions read nothing, and cannot change that outcome."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from ko_tui.backend.model.facts.services import host_of
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.unread import SkippedError
+from ko_tui.backend.paths.connection.judge import deciding_hop, worst_path
+from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
+from ko_tui.backend.paths.diagnosis.model import (
+    ENDPOINT_NOTES,
+    KERNEL_ROUTES,
+    OFFER_PROBE,
+    SERVICE_SUMMARY,
+    SOURCE_HASH,
+    Diagnosis,
+)
+from ko_tui.backend.paths.hops import Hop, NextStep
+from ko_tui.catalog import text_for
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.model import Basis, Effect
+from ko_tui.ovn.verdict import combined_verdict
+
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.connection.model import Connection, Path
+
+
+MAX_NAMED = 3  # endpoints in one sentence
+
+
+def diagnosis(connection: Connection) -> Diagnosis:
+    """Return the explanation of the hop that decides, with a summary if the endpoints of a Service differ."""
+    hop = deciding_hop(connection)
+    notes = _notes(connection, hop)
+    steps = _next_steps(connection, hop)
+    if hop is not worst_path(connection).end or not _needs_summary(connection):
+        return Diagnosis(hop, notes, hop.causes, steps)
+    if responding := {address: path for address, path in connection.endpoints.items() if path.responds}:
+        text = tr("Reachable: {endpoints}.", endpoints=_names(responding.values()))
+        notes.append(info_note("responding_endpoints", text, endpoints=sorted(responding)))
+    return Diagnosis(hop, notes, _endpoint_causes(connection), steps, _summary(connection))
+
+
+def headline(connection: Connection) -> str:
+    """Return the outcome and its reason in one line."""
+    outcome = connection.outcome
+    found = connection.diagnosis
+    if outcome is Outcome.BLOCKED and found.cause_object and not found.summary:
+        return tr("Blocked by {kind} {name}.", kind=found.cause_object.kind, name=found.cause_object.path)
+    if outcome is Outcome.ALLOWED and connection.path.reply_leg and not connection.path.is_read:
+        return outcome.headline(join(" ", (found.headline, tr("Return path OK."))))
+    return outcome.headline(found.headline)
+
+
+def _notes(connection: Connection, deciding: Hop) -> list[Finding]:
+    """Return the notes of the shown path, and the doubts that neither decide nor have a row."""
+    path = connection.path
+    hidden: set[str] = set(KERNEL_ROUTES) if path.is_read else set()
+    if any(hop.text and (hop.stops or hop.effect is Effect.REWRITES) for hop in path.hops):
+        hidden |= {PROXY_NOTE, PAST_PROXY}  # the rows show what the node really does
+    if deciding.basis is Basis.OBSERVED or (deciding.text and not deciding.passes):
+        hidden |= ENDPOINT_NOTES
+    if any(note.key == SOURCE_HASH for note in connection.notes):
+        hidden.add("random_endpoint")
+    notes = [note for leg in path.legs for note in leg.notes if note.key not in hidden]
+    problems = (hop for hop in path.request if hop.finding and is_of_problem(hop.finding))
+    others = (hop.statement for hop in (*problems, *connection.shared) if not (hop.passes or hop.text))
+    notes += (replace(other, verdict=None) for other in others if deciding.basis is not Basis.OBSERVED)
+    stated = deciding.statement.title
+    return [note for note in dict.fromkeys((*notes, *connection.notes)) if note.title not in stated]
+
+
+def _next_steps(connection: Connection, hop: Hop) -> list[NextStep]:
+    path = connection.path
+    steps = (
+        path.next_steps if hop is path.end and hop.passes and path.next_steps is not None else hop.next_steps
+    )
+    if connection.offers_probe and connection.works is None:
+        steps = (NextStep(OFFER_PROBE, tr("Try it for real with --probe.")), *steps)
+    with suppress(SkippedError):  # a preview has no cluster
+        add_options = connection.leg.model.cluster.options.add_cluster_flags_to_advice
+        return [NextStep(step.key, add_options(step.text)) for step in steps]
+    return []
+
+
+def _needs_summary(connection: Connection) -> bool:
+    """Return whether the endpoints add something to the explanation of the shown path."""
+    paths = connection.endpoints.values()
+    states = {path.responds for path in paths}
+    has_stages = not (connection.path.end.text or connection.path.ends_in_reply)
+    return True in states or len(states) > 1 or (not has_stages and len(set(map(why_not, paths))) > 1)
+
+
+def _summary(connection: Connection) -> Finding:
+    plan = connection.plan
+    paths = connection.paths
+    states = Counter(path.responds for path in paths)
+    name = plan.service.key if plan.service.kind == "service" else plan.request.destination
+    values = {"end": name, "count": len(paths), "respond": states[True]}
+    title = tr("{respond} of {count} endpoints of {end} are reachable.", **values)
+    if states[None]:
+        title = tr(
+            "{respond} of {count} endpoints of {end} are reachable, and {unknown} not checked.",
+            unknown=states[None],
+            **values,
+        )
+    verdict = combined_verdict(Diagnosis(path.end).verdict for path in paths)
+    return verdict_finding(
+        SERVICE_SUMMARY, verdict, title, traced=len(paths) - states[None], responding=states[True]
+    )
+
+
+def _endpoint_causes(connection: Connection) -> list[Finding]:
+    """Return a line for each way in which endpoints fail. The finding of a host names its place itself."""
+    alike: dict[str, list[Path]] = {}
+    for path in sorted(connection.paths, key=lambda path: not path.end.is_loss):
+        if why := why_not(path):
+            alike.setdefault(why, []).append(path)
+    shown = next((cause.cause for cause in connection.path.end.causes), None)
+    return [
+        replace(paths[0].end.statement, verdict=None)
+        if paths[0].end.text
+        else Finding(
+            Severity.CRITICAL if paths[0].end.is_loss else Severity.UNKNOWN,
+            "failing_endpoints",
+            tr("{endpoint}: {why}", endpoint=_names(paths), why=why),
+            facts={"endpoints": sorted(path.endpoint.address for path in paths if path.endpoint)},
+            cause=shown,
+        )
+        for why, paths in list(alike.items())[:MAX_NAMED]
+    ]
+
+
+def why_not(path: Path) -> str | None:
+    """Return in one sentence why a path fails, or may; None if it passes."""
+    return None if path.end.passes else path.brief or Diagnosis(path.end).headline
+
+
+def _names(paths: Iterable[Path]) -> str:
+    return endpoint_names({path.endpoint.address: path.endpoint.pod for path in paths if path.endpoint})
+
+
+def endpoint_names(pods: Mapping[str, str]) -> str:
+    """Return the first few endpoints, each with its pod. ``pods`` are by ``ADDRESS:PORT``."""
+    names = [
+        f"{host_of(address)} ({pod})" if pod else host_of(address)
+        for address, pod in sorted(pods.items())[:MAX_NAMED]
+    ]
+    if len(pods) > MAX_NAMED:
+        names.append(tr("and {count} more", count=len(pods) - MAX_NAMED))
+    return text_for("join.list").join(names)

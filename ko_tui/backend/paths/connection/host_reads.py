@@ -1,0 +1,187 @@
+"""Read the paths of a connection through the kernels, OpenFlow and the tunnels."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from ipaddress import ip_address
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.nodes import bridge
+from ko_tui.backend.model.facts.ports import known_receiver
+from ko_tui.backend.model.facts.services import host_of
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
+from ko_tui.backend.model.slow_reads import SlowRead, start_reading
+from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.nodes.pinger import Isolated, PodUnreached
+from ko_tui.backend.network.ports.subject import Nic, needs_port
+from ko_tui.backend.network.services.endpoints import backend_pods
+from ko_tui.backend.paths.connection.crashed_checks import trace_check
+from ko_tui.backend.paths.connection.host_path import path_of_walk
+from ko_tui.backend.paths.connection.hosts import stack_reads
+from ko_tui.backend.paths.connection.judge import worst_path
+from ko_tui.backend.paths.connection.model import Connection, Path, ServiceEndpoint
+from ko_tui.backend.paths.connection.service import CHECK_ONE_ENDPOINT
+from ko_tui.backend.paths.connection.switches import check_switches, unconfirmed_by_openflow
+from ko_tui.backend.paths.connection.tunnels import tunnel_port
+from ko_tui.backend.paths.connection.walk import Walk
+from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
+from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
+from ko_tui.backend.paths.trace.recorded import has_whole_path
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS
+from ko_tui.ovn.verdict import Verdict
+
+_TUNNEL_PROBLEMS = (Isolated.key, PodUnreached.key)
+MAX_ENDPOINTS = 20  # that are followed to their sockets; those on one node share their execs
+
+
+def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
+    """Return whether kernels can be read, and the packet is the usual first one of a connection."""
+    packet = plan.packet
+    if not cluster.live:
+        return has_whole_path(cluster, plan)
+    if cluster.options.mode == STRICT or packet.protocol not in IP_PROTOCOLS:
+        return False
+    if ip_address(packet.ip_dst).is_multicast or packet.eth_dst == BROADCAST:
+        return False
+    return plan.request.is_ordinary
+
+
+def prefetch_connections(cluster: Cluster, plans: Sequence[TracePlan]) -> None:
+    """Begin to read all that the checks and the walks need from inside the ends of some connections."""
+    model = current_model(cluster)
+    readable = (plan for plan in plans if can_read_path(cluster, plan))
+    start_reading(cluster, (read for plan in readable for read in _reads_of_ends(model, plan)))
+
+
+def _reads_of_ends(model: Model, plan: TracePlan) -> Iterator[SlowRead]:
+    ends = (plan.source, *read_or((), _expected_receivers, model, plan))
+    for end in ends:
+        yield from stack_reads(model, [end], plan.packet.family, plan.packet.protocol)
+        if needs_port(end):
+            yield from Nic.of(end).slow_reads(model)
+
+
+def _expected_receivers(model: Model, plan: TracePlan) -> Sequence[Endpoint]:
+    """Return the destination, or the endpoints of a Service if all of them will be followed. Raises KoError."""
+    if plan.service.kind != "service":
+        return [plan.destination]
+    addresses = {pod: address for address, pod in backend_pods(model.cluster, plan.service).items()}
+    if plan.request.backend or len(addresses) > MAX_ENDPOINTS:
+        return ()
+    return [known_receiver(model, plan.service, address) for address in addresses.values()]
+
+
+@trace_check
+@background_work()  # sends no ARP request
+def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
+    """Return a connection whose paths were read on the hosts. ``logical`` has those from the databases alone."""
+    if len(logical.path.legs) > 1:
+        title = tr("The pods' kernels are not read for a packet that a NAT gateway sends back into its VPC.")
+        return logical.showing(
+            logical.path.followed_by(
+                Hop.unread("route", "", verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title))
+            )
+        )
+    predicted = replace(logical.leg, model=current_model(cluster))
+    first = _first_walk(logical, predicted)
+    path = path_of_walk(first, logical.path, predicted)
+    if logical.path.end.is_loss and path.end.finding == logical.path.end.finding:
+        doubt = None if path.ends_in_reply else unconfirmed_by_openflow(cluster, predicted)
+        return logical.showing(path).doubting_tables(doubt) if doubt else logical.showing(path)
+    endpoints = () if logical.plan.request.backend else first.record.endpoints
+    others = [endpoint for endpoint in endpoints if endpoint != first.record.endpoint]
+    walks = [first, *(Walk(predicted, endpoint).run() for endpoint in others[: MAX_ENDPOINTS - 1])]
+    check_switches(cluster, walks)
+    result = _from_walks(logical, predicted, walks, others[MAX_ENDPOINTS - 1 :])
+    end = result.path.end
+    if note := read_or(None, loss_between_nodes, end.statement.key, result):
+        advised = replace(end, next_steps=(NextStep(note.key, note.next_step),))
+        return result.showing(result.path.ending_with(advised)).noting(note)
+    return result
+
+
+def _first_walk(logical: Connection, predicted: Leg) -> Walk:
+    plan = predicted.plan
+    shown = predicted.traced.last_address()
+    if not (logical.path.end.is_loss or plan.request.backend):
+        addresses = list(dict.fromkeys((shown, *map(host_of, predicted.service_endpoints))))[:MAX_ENDPOINTS]
+        receivers = (known_receiver(predicted.model, plan.service, address) for address in addresses)
+        ends = (plan.client, plan.source, *receivers)
+        predicted.model.read_ahead(
+            stack_reads(predicted.model, ends, plan.packet.family, plan.packet.protocol)
+        )
+    return Walk(predicted, plan.lb_dst or shown).run()
+
+
+def _from_walks(
+    logical: Connection, predicted: Leg, walks: Sequence[Walk], unread: Sequence[str]
+) -> Connection:
+    """Return the connection with a path for each walk, and for each ``unread`` endpoint."""
+    known = logical.endpoints
+    paths = {
+        walk.record.endpoint: path_of_walk(walk, known.get(walk.record.endpoint, logical.path), predicted)
+        for walk in walks
+    }
+    read = replace(logical, paths=tuple(paths.values()), shown=0)
+    if len(walks) == 1:
+        if walks[0].record.endpoints or not known:
+            return read.showing(replace(read.path, endpoint=None))
+        # It ends before an endpoint is selected.
+        return replace(
+            logical, paths=tuple(replace(read.path, endpoint=path.endpoint) for path in logical.paths)
+        )
+    worst = read.path if logical.is_pinned else worst_path(read)
+    shown = next(address for address, path in paths.items() if path is worst)
+    title = tr("The kernels of only {count} endpoints are read.", count=len(walks))
+    gap = Hop.unread(
+        "socket", "", verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, tr(CHECK_ONE_ENDPOINT))
+    )
+    paths |= {address: known.get(address, Path(worst.legs, ())).followed_by(gap) for address in unread}
+    order = [address for address in known | paths if address in paths]
+    named = (
+        replace(
+            paths[address], endpoint=known[address].endpoint if address in known else ServiceEndpoint(address)
+        )
+        for address in order
+    )
+    return replace(logical, paths=tuple(named), shown=order.index(shown))
+
+
+def loss_between_nodes(key: str, result: Connection) -> Finding | None:
+    """Return a note on the only unread part of a path on which a pinger has the problem ``key``. Raises UnreadError."""
+    others = (hop for hop in result.path.hops if not hop.passes and hop.statement.key not in _TUNNEL_PROBLEMS)
+    if key not in _TUNNEL_PROBLEMS or not result.path.is_read or any(others):
+        return None
+    examined = result.leg
+    model = examined.model
+    nodes = packet_path(examined.traced, model).tunnel_nodes
+    if len(nodes) != 2:
+        return None
+    protocol, port = tunnel_port(model, nodes[0])
+    near, far = (",".join(bridge(model, node).tunnel_addresses) for node in nodes)
+    title = tr(
+        "Both nodes pass the packet, so the network between them probably drops the tunnel: {protocol} {port} "
+        "between {near} and {far}.",
+        protocol=protocol.upper(),
+        port=port,
+        near=near,
+        far=far,
+    )
+    advice = tr(
+        "Check routes, firewalls and security groups between these addresses. To confirm it while pings run: ko-tui "
+        "follow {source} {address} icmp",
+        source=examined.plan.source.key,
+        address=examined.traced.last_address(),
+    )
+    return replace(warning_note(BETWEEN_NODES, title), next_step=advice)

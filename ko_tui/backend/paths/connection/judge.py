@@ -1,0 +1,58 @@
+"""Decide the outcome of a connection from the effect and the basis of its hops. No other module does."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.paths.hops import Hop, obstacle
+from ko_tui.ovn.explain.model import Basis, Effect
+
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.connection.model import Connection, Path
+
+
+_WORST_FIRST = (Outcome.FAILS, Outcome.BLOCKED, Outcome.NOT_CHECKED, Outcome.ALLOWED, Outcome.DELIVERED)
+
+
+def outcome(connection: Connection) -> Outcome:
+    """Return what happens to a connection. It is delivered only if it was tried, or read from socket to socket."""
+    hop = deciding_hop(connection)
+    is_read = all(path.is_read for path in connection.paths) and all(
+        each.basis is not Basis.ASSUMED for each in connection.shared
+    )
+    return _outcome_at(hop, is_whole=is_read or hop.basis is Basis.OBSERVED)
+
+
+def deciding_hop(connection: Connection) -> Hop:
+    """Return the hop that gives the outcome: that of real packets, else the worst that was read.
+
+    A loss that was read explains why real packets fail, so it decides then.
+    """
+    end = worst_path(connection).end
+    read = obstacle((end, *connection.shared)) or end
+    attempts = [hop for hop in connection.attempts if hop.basis is Basis.OBSERVED]
+    if not attempts:
+        return read
+    seen = obstacle(hop for hop in (*attempts, *connection.shared) if hop.basis is Basis.OBSERVED)
+    if seen is None:
+        return attempts[-1]
+    return read if read.is_loss and obstacle(attempts) else seen
+
+
+def worst_path(connection: Connection) -> Path:
+    """Return the path with the worst outcome; the shown one if no other is worse."""
+    return min((connection.path, *connection.paths), key=lambda path: _WORST_FIRST.index(path_outcome(path)))
+
+
+def path_outcome(path: Path) -> Outcome:
+    """Return what was read about the connections to one endpoint."""
+    return _outcome_at(path.end, is_whole=path.is_read)
+
+
+def _outcome_at(hop: Hop, *, is_whole: bool) -> Outcome:
+    if hop.passes:
+        return Outcome.DELIVERED if is_whole else Outcome.ALLOWED
+    if hop.is_loss:
+        return Outcome.BLOCKED if hop.effect is Effect.BLOCKS else Outcome.FAILS
+    return Outcome.NOT_CHECKED

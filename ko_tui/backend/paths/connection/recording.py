@@ -1,0 +1,65 @@
+"""Compare a connection that is replayed from a snapshot with what was recorded for it."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.recorded import RecordedConnection
+from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
+from ko_tui.backend.paths.connection.model import Connection, Path
+from ko_tui.backend.paths.hops import Hop
+from ko_tui.backend.paths.trace.recorded import time_text
+from ko_tui.i18n import tr
+from ko_tui.ovn.verdict import Verdict
+
+RECORDED = "recorded"
+RECORDED_FAILURE = "recorded.failure"
+RECORDED_DIFFERS = "recorded.differs"
+RECORDED_OUTDATED = "recorded.outdated"
+
+
+def as_recorded(result: Connection, at: str) -> Connection:
+    """Return a connection with the time at which its last part was recorded, ready for its recorded packets."""
+    note = info_note(RECORDED, tr("Recorded at {time}.", time=time_text(at)), at=at)
+    shared = tuple(hop for hop in result.shared if hop.part != "probe")
+    return replace(result.noting(note, replacing={RECORDED}), shared=shared, recorded_at=at)
+
+
+def checked_replay(result: Connection, recording: RecordedConnection) -> Connection:
+    """Return a replayed connection. It is in doubt if the live one or the real packets had another result."""
+    result = as_recorded(result, recording.at)
+    if result.works and recording.works is None and not recording.has_gap:
+        result = result.noting(
+            warning_note("recorded.unchecked", tr("An older ko-tui recorded this connection as not checked."))
+        )
+    elif result.works not in (None, recording.works):
+        title = tr(
+            "The recording gives another result than the live cluster did. Redaction, a failed read or a change "
+            "while saving can cause that."
+        )
+        doubt = Hop.of("recording", "", verdict_finding(RECORDED_DIFFERS, Verdict.UNKNOWN, title))
+        return replace(result, paths=(Path(result.path.legs, (doubt,)),), shown=0)
+    if result.works and recording.packets.show_failure:
+        title = tr("The path shows no fault, but the recorded packets were lost.")
+        result = result.noting(info_note(RECORDED, tr("Show them with --probe.")))
+        return result.depending_on(
+            Hop.of("probe", "", verdict_finding(RECORDED_FAILURE, Verdict.UNKNOWN, title))
+        )
+    return result
+
+
+def unless_outdated(
+    result: Connection, replayed: Connection, path_works: bool | None, have_arrived: bool
+) -> Connection:
+    """Return the trace with its ``replayed`` packets, unless they contradict another path than they were sent on."""
+    probe = result.packets.probe
+    read = as_recorded(result, result.recorded_at)
+    is_same_path = path_works is (probe.path_works if probe else read.works)
+    agrees = replayed.works is read.works and not (have_arrived and read.works is False)
+    if (is_same_path or agrees) and not result.diagnosis.find({RECORDED_DIFFERS}):
+        return replayed
+    title = tr(
+        "The packets of {time} are ignored: the path had another result then.",
+        time=time_text(replayed.recorded_at),
+    )
+    return result.noting(warning_note(RECORDED_OUTDATED, title), replacing={RECORDED, RECORDED_OUTDATED})

@@ -1,0 +1,73 @@
+"""Prepare the shown path of a connection for the renderers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import reduce
+from itertools import groupby
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from ko_tui.backend.paths.diagnosis.wording import worded
+from ko_tui.backend.paths.hops import Hop
+from ko_tui.ovn.explain.model import Basis, Effect, ExplainedTrace, PathStep
+
+if TYPE_CHECKING:
+    from ko_tui.backend.paths.connection.model import Connection
+
+
+def shown_trace(connection: Connection) -> ExplainedTrace:
+    """Return the stages of the shown path, between the rows of the hops before and after them."""
+    path = connection.path
+    diagnosis = connection.diagnosis
+    end = path.end if diagnosis.summary else diagnosis.hop
+    if connection.failed_reply:
+        end = path.legs[-1].end
+    flows = worded(reduce(_joined, (leg.flows for leg in path.legs)), diagnosis, end)
+    if path.skips_ovn or path.end.part == "sender":
+        flows = replace(flows, hops=flows.hops[:1], nodes=flows.nodes[:1])
+    unusual = (hop for hop in path.reply if not hop.passes or hop.basis is Basis.ASSUMED)
+    wires = (hop for other in connection.paths for hop in other.hops if hop.part == "wire" and hop.passes)
+    before = _rows(connection, (*connection.shared, *path.request[: path.entry]))
+    after = _rows(connection, (*path.request[path.entry :], *unusual, *wires, *connection.attempts))
+    client = connection.plan.client
+    return replace(
+        flows,
+        why=connection.closest_miss,
+        steps_before=before,
+        steps_after=[row for row in after if row not in before],
+        client=client.display_key if before and client.key != connection.plan.source.key else "",
+    )
+
+
+def _rows(connection: Connection, hops: Iterable[Hop]) -> list[PathStep]:
+    """Return each row once. Real packets replace the assumptions, and cast doubt on a loss that they refute."""
+    is_tried = any(hop.basis is Basis.OBSERVED for hop in connection.attempts)
+    is_decided = connection.diagnosis.hop.basis is Basis.OBSERVED and connection.works is not None
+    rows = []
+    for hop in hops:
+        is_replaced = (
+            hop.basis is Basis.ASSUMED
+            and hop.passes
+            and (is_tried if hop.part == "wire" else is_decided and hop.part == "socket")
+        )
+        is_refuted = hop.stops and (hop.doubt or (is_decided and hop.basis is not Basis.OBSERVED))
+        if hop.text and not is_replaced:
+            rows.append(
+                PathStep(
+                    hop.part, hop.place, hop.text, Effect.MAY_STOP if is_refuted else hop.effect, hop.basis
+                )
+            )
+    return list(dict.fromkeys(rows))
+
+
+def _joined(first: ExplainedTrace, second: ExplainedTrace) -> ExplainedTrace:
+    """Return two legs as one. The second begins at the last port of the first."""
+    return replace(
+        second,
+        stages=[*first.stages, *second.stages],
+        hops=[*first.hops, *second.hops[1:]],
+        nodes=tuple(node for node, _ in groupby((*first.nodes, *second.nodes))),
+        version=first.version,
+    )

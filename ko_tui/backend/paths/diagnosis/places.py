@@ -1,0 +1,332 @@
+"""The places that a packet passes on one leg through OVN, and the hops that they give.
+
+To add a kind of hop, write a check and add a ``Place`` for it where the packet passes it. A check takes the traced
+packet and the model. It returns a finding with a verdict, or hops with a text for their rows, or None. A finding
+without a verdict is a note. tests/unit/diagnosis/test_places.py shows how to test one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import chain
+from typing import NamedTuple, TypeVar
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.source import NotFoundError
+from ko_tui.backend.model.crashes import Crash, run_check
+from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.facts.ports import BINDINGS, known_bindings
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import add_unread, is_of_problem, is_up_to_guest, unread_finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import SEVERITY_OF, verdict_finding
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.paths.diagnosis import (
+    endpoint_rules,
+    exit_rules,
+    gateway_rules,
+    guest_rules,
+    install_rules,
+    internal_addresses,
+    kernel_rules,
+    node_rules,
+    route_rules,
+    service_rules,
+    subject_rules,
+)
+from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle, swapped
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.model import Basis, Effect, ExplainedStage
+from ko_tui.ovn.explain.trace.rail import make_rail
+from ko_tui.ovn.output.trace_model import UNBOUND
+from ko_tui.ovn.verdict import Verdict
+
+Check = Callable[[TracedPacket, Model], Finding | Sequence[Hop] | None]
+Rule = Callable[[TracedPacket, Model], Finding | None]
+T = TypeVar("T")
+
+
+class Place(NamedTuple):
+    """A part of the path. Its effect is the worst that its ``checks`` find, whatever their order.
+
+    If it stops the packet, the first of its ``causes`` that applies gives the texts, but cannot change the effect.
+    An assumed place is a guess about a kernel. It is left out where that kernel is read.
+    """
+
+    part: str
+    checks: Sequence[Check]
+    causes: Sequence[Rule] = ()
+    basis: Basis = Basis.READ
+
+
+def _way_out(trace: TracedPacket, model: Model) -> Finding | None:
+    """Describe how a packet leaves OVN, as specifically as possible; None if it stays."""
+    if not (trace.goes_to_nodes or trace.goes_to_physical_network):
+        return None
+    return (
+        install_rules.to_proxy(trace)
+        or exit_rules.diverted_from_node(trace, model)
+        or exit_rules.leaves_untranslated(trace, model)
+        or exit_rules.hidden_behind_nodes(trace, model)
+        or service_rules.ping(trace, model)
+        or service_rules.left_to_kube_proxy(trace, model)
+        or internal_addresses.cluster_ip_leaves(trace, model)
+        or exit_rules.leaves_ovn(trace, model)
+    )
+
+
+BEFORE_TABLES = (
+    Place("router", [route_rules.unequal_next_hops]),
+    Place(
+        "destination",
+        [
+            install_rules.proxy_note,
+            endpoint_rules.ended_pod,
+            install_rules.no_ready_endpoint,
+            service_rules.stale_endpoint,
+            service_rules.failed_health_check,
+            service_rules.port_not_served,
+        ],
+    ),
+    Place("port", [subject_rules.problems_in_flows]),
+    Place(
+        "router",
+        [
+            route_rules.no_router,
+            route_rules.returns_to_router,
+            kernel_rules.needs_other_nic,
+            endpoint_rules.other_vpc,
+        ],
+    ),
+    Place("sender", [endpoint_rules.to_itself, kernel_rules.node_route_problem]),
+    Place("sender", [kernel_rules.node_bypasses_ovn], basis=Basis.ASSUMED),
+    Place("proxy", [install_rules.proxy_elsewhere]),
+    Place(
+        "service",
+        [
+            service_rules.balanced_for_outside_only,
+            service_rules.without_endpoints,
+            service_rules.no_load_balancer,
+            endpoint_rules.no_dhcp,
+        ],
+    ),
+)
+"""What must hold for the end of the logical tables to be that of the packet. The leg ends where it does not."""
+
+AFTER_TABLES = (
+    Place("uplink", [node_rules.no_physical_network, exit_rules.no_gateway_node]),
+    Place("neighbour", [route_rules.unclaimed_virtual_address, route_rules.next_hop_without_port]),
+    Place("receiver", [route_rules.diverted_request, endpoint_rules.other_port]),
+    Place(
+        "node",
+        [
+            subject_rules.problems_beyond_flows,
+            node_rules.too_many_recirculations,
+            service_rules.first_connection_lost,
+        ],
+        causes=[exit_rules.overlong_detour],
+    ),
+    Place(
+        "router",
+        [route_rules.learned_route, route_rules.router_is_next_hop],
+        causes=[
+            route_rules.subnet_gateway_problem,
+            route_rules.router_problem,
+            route_rules.invalid_policy,
+            route_rules.no_route_in_vpc,
+            route_rules.missing_node_policy,
+        ],
+    ),
+    Place("exit", [internal_addresses.link_local_leaves, route_rules.subnet_gateway_problem, _way_out]),
+    Place(
+        "gateway",
+        [
+            gateway_rules.gateway_note,
+            gateway_rules.lost_at_gateway,
+            gateway_rules.reply_misses_gateway,
+            gateway_rules.passes_gateway,
+            gateway_rules.from_unread_gateway,
+        ],
+        causes=[gateway_rules.nat_problem],
+    ),
+    Place(
+        "receiver",
+        [endpoint_rules.flooded_request, guest_rules.misses_guest, install_rules.policy_not_checked],
+    ),
+    Place(
+        "route",
+        [service_rules.unused_cluster_ip, kernel_rules.sender_selects_nic, kernel_rules.receiver_selects_nic],
+        basis=Basis.ASSUMED,
+    ),
+)
+"""What carries a packet that the tables pass. The leg continues after a doubt, since a later loss may be certain."""
+
+_TABLE_NOTES = (
+    endpoint_rules.reply,
+    service_rules.from_node,
+    service_rules.ping,
+    service_rules.known_connection,
+    service_rules.requested_backend,
+    service_rules.left_to_kube_proxy,
+    kernel_rules.sender_selects_nic,
+)
+_NEED_NO_FLOWS = (
+    endpoint_rules.ended_pod,
+    service_rules.port_not_served,
+    endpoint_rules.other_vpc,
+    endpoint_rules.to_itself,
+    endpoint_rules.no_dhcp,
+)
+
+
+def visit_places(trace: TracedPacket, model: Model) -> tuple[tuple[Hop, ...], tuple[Finding, ...]]:
+    """Return the hops of a packet up to the first that stops it, and the notes of their checks.
+
+    A check that crashes gives a note: see ``collecting_crashes``.
+    """
+    visit = _Visit(trace, model)
+    hops = tuple(visit.hops())
+    end = obstacle(hops)
+    if end and end.stops and (doubt := visit.doubt_about(end)):
+        hops = swapped(hops, end, end.in_doubt(doubt))
+    elif not (end and end.is_loss) and not endpoint_rules.to_itself(trace, model):
+        hops += tuple(visit.gaps())
+    for error in visit.errors:
+        add_unread(visit.notes, error)
+    return hops, tuple(dict.fromkeys(visit.notes))
+
+
+def endpoints_decide(trace: TracedPacket) -> bool:
+    """Return whether the two endpoints alone decide about a packet for which no MAC address was found."""
+    return any(_Visit(trace, Model(None)).results(_NEED_NO_FLOWS))
+
+
+def table_hops(trace: TracedPacket) -> list[Hop]:
+    """Return a hop for each table that the packet itself passes. The last has the verdict of the flows."""
+    flows = trace.flows
+    rail = make_rail(flows)
+    hops = [
+        Hop("table", stage.datapath, effect=_effect_of(stage), stage=stage)
+        for stage in map(rail.stages.__getitem__, rail.path)
+    ]
+    last = hops.pop() if hops else Hop("table", trace.source.switch)
+    finding = Finding(
+        SEVERITY_OF[flows.verdict], trace.reason or "no_outcome", flows.headline, verdict=flows.verdict
+    )
+    return [*hops, replace(Hop.of("table", last.place, finding), stage=last.stage)]
+
+
+def _effect_of(stage: ExplainedStage) -> Effect:
+    if stage.effect.key == "mirror":
+        return Effect.COPIES
+    return Effect.REWRITES if stage.effect.kind == "rewrite" else Effect.PASSES
+
+
+class _Visit:
+    """Runs the checks for one packet, and collects their notes and failed reads."""
+
+    def __init__(self, trace: TracedPacket, model: Model) -> None:
+        self._trace = trace
+        self._model = model
+        self.notes: list[Finding] = []
+        self.errors = list(trace.observed.unread)
+
+    def hops(self) -> Iterator[Hop]:
+        for hop in self._hops_at(BEFORE_TABLES):
+            yield hop
+            if hop.part == "sender" or not (hop.passes or is_up_to_guest(hop.statement)):
+                return
+        list(self.results(_TABLE_NOTES))
+        *tables, end = table_hops(self._trace)
+        later = self._hops_at(AFTER_TABLES)
+        yield from tables
+        # A packet that waits for ovn-controller does so after all else.
+        for hop in chain(later, [end]) if end.effect is Effect.MAY_STOP else chain([end], later):
+            yield hop
+            if hop.stops:
+                return
+
+    def _hops_at(self, places: Iterable[Place]) -> Iterator[Hop]:
+        for place in places:
+            found = []
+            results: Iterator[Finding | Sequence[Hop]] = self.results(place.checks)
+            for result in results:
+                if isinstance(result, Finding):
+                    found.append(Hop.of(place.part, result.object, result, basis=place.basis))
+                else:
+                    yield from result
+            if found:
+                yield self._explained(obstacle(found) or found[0], place)
+
+    def _explained(self, hop: Hop, place: Place) -> Hop:
+        cause = next(self.results(place.causes), None) if hop.stops else None
+        if cause is None:
+            return hop
+        return Hop.of(hop.part, cause.object, replace(cause, verdict=Verdict.DROPPED), basis=hop.basis)
+
+    def results(self, checks: Iterable[Callable[[TracedPacket, Model], T | None]]) -> Iterator[T]:
+        """Yield what the checks find, apart from notes."""
+        for check in checks:
+            try:
+                result = run_check(check, self._trace, self._model)
+            except KoError as error:
+                if not isinstance(error, NotFoundError):
+                    self.errors.append(UnreadError.of(error, N_("An object or row")))
+                continue
+            if isinstance(result, Finding) and result.verdict is None:
+                self.notes.append(result)
+            elif result and not isinstance(result, Crash):
+                yield result
+
+    def doubt_about(self, loss: Hop) -> Finding | None:
+        """Return why the nodes may not lose a packet that the databases do."""
+        if not _follows_from_databases(self._trace, loss.statement):
+            return None
+        return next(self.results([subject_rules.outdated_node, _drop_after_commit]), None)
+
+    def gaps(self) -> Iterator[Hop]:
+        """Yield a hop if a read has failed, or the data is stale."""
+        if checked := self._trace.checked.get(self._model):
+            self.errors += checked.errors
+        failed = (error for error in self.errors if error.withholds_verdict or error.source == BINDINGS)
+        if finding := next(map(_unread_path, failed), None) or _stale_verdict(self._model):
+            yield Hop.unread("node", finding.object, finding)
+
+
+def _drop_after_commit(trace: TracedPacket, model: Model) -> Finding | None:
+    """Doubt a drop that depends on the conntrack state at a router port, where no new lookup restores that."""
+    if trace.last_stage is None or trace.last_stage.stage.name != "ls_out_stateful":
+        return None
+    port = known_bindings(model).ports.get(trace.egress_port)
+    if port is None or port.type != "patch":
+        return None
+    why = tr("The conntrack state differs: the switch clears it on commit, but ovn-trace keeps it.")
+    return unconfirmed_drop(why, tr("List the lookups with --ovs."))
+
+
+def _follows_from_databases(trace: TracedPacket, loss: Finding) -> bool:
+    """Return whether a loss needs the nodes to have the current flows. One that was seen on a node does not."""
+    if trace.flows.verdict is Verdict.DROPPED:
+        return trace.reason != UNBOUND
+    return not (is_of_problem(loss) and loss.facts.get("node"))
+
+
+def _stale_verdict(model: Model) -> Finding | None:
+    with suppress(SkippedError):
+        for doubt in doubts(model.cluster):
+            title = tr("The flows pass the packet, but may be out of date. {why}", why=doubt.title)
+            return replace(doubt, title=title, verdict=Verdict.UNKNOWN)
+    return None
+
+
+def _unread_path(error: UnreadError) -> Finding:
+    title = tr(
+        "{name} could not be read. The logical flows pass the packet.",
+        name=unread_finding(error).facts["name"],
+    )
+    return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, node=error.node)

@@ -1,0 +1,57 @@
+"""Give the logical flows of a packet the texts of a diagnosis, for the renderers."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.packet_findings import SKIPS_POLICY
+from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, Diagnosis
+from ko_tui.backend.paths.hops import Hop
+from ko_tui.i18n import join
+from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark, Waypoint
+from ko_tui.ovn.verdict import Verdict
+
+
+def worded(flows: ExplainedTrace, diagnosis: Diagnosis, end: Hop) -> ExplainedTrace:
+    """Return flows with the texts of a diagnosis. ``end`` is the hop that decides about this one packet."""
+    is_by_flows = end.part == "table"
+    causes = [diagnosis.of_packet] if diagnosis.hop.doubt and not diagnosis.summary else []
+    titles = [cause.title for cause in (*causes, *diagnosis.causes)]
+    return replace(
+        flows,
+        verdict=diagnosis.verdict,
+        headline=diagnosis.headline,
+        hops=_waypoints(flows.hops, end),
+        rule_verdict=None if is_by_flows else end.statement.verdict,
+        reason=flows.reason if is_by_flows else end.statement.title,
+        decided=flows.decided if is_by_flows else "",
+        cause=titles[0] if len(titles) == 1 else join("\n", titles),
+        cause_object=diagnosis.cause_object,
+        skips_policy=any(SKIPS_POLICY in note.facts for note in diagnosis.notes),
+        notes=list(map(note_text, diagnosis.notes)),
+        next_steps=[step.text for step in diagnosis.next_steps],
+    )
+
+
+def _waypoints(points: Sequence[Waypoint], end: Hop) -> Sequence[Waypoint]:
+    """Return those that the packet passes. A pod or router that loses it is the last, and is marked as a drop."""
+    finding = end.statement
+    if points and finding.facts.get("is_inside_pod"):
+        points = points[:1] if finding.facts.get("is_sender", True) else points
+    elif (
+        not points
+        or finding.verdict is not Verdict.DROPPED
+        or not (finding.key == "no_route" or points[-1].kind == "controller")
+    ):
+        return points
+    return [*points[:-1], replace(points[-1], kind="drop")]
+
+
+def note_text(note: Finding) -> str:
+    """Return the text of a note in the class by which renderers select its style."""
+    if note.key in ENDPOINT_NOTES:
+        return EndpointRemark(note.title)
+    return Remark(note.title) if note.severity is Severity.INFO else note.title

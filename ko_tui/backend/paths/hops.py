@@ -1,0 +1,114 @@
+"""A hop is one decision about a packet: by a logical table, a port, a route, a firewall, the wire or a socket."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.model import Basis, Effect, ExplainedStage, PathStep
+from ko_tui.ovn.verdict import Verdict
+
+PATH_UNREAD = "path_unread"  # the key for a part of the path that could not be read
+
+_EFFECTS: dict[Verdict | None, Effect] = {
+    Verdict.DELIVERED: Effect.PASSES,
+    Verdict.REPLIED: Effect.PASSES,
+    Verdict.LEFT: Effect.LEAVES,
+    Verdict.PARTLY: Effect.STOPS_SOME,
+    Verdict.DROPPED: Effect.STOPS,
+}
+_VERDICTS = {effect: verdict for verdict, effect in reversed(_EFFECTS.items())} | {
+    Effect.BLOCKS: Verdict.DROPPED
+}
+
+
+class NextStep(Struct, frozen=True):
+    """Advice with a stable key."""
+
+    key: str
+    text: str
+
+
+class Hop(PathStep, frozen=True):
+    """A step of a path with its explanation. Only ``effect`` and ``basis`` count for the outcome.
+
+    ``finding`` states what happens, and ``causes`` name the rule or object behind that. ``doubt`` is why a loss is
+    only assumed. The hop of a logical table has its ``stage``, with the flow, the headers and the registers.
+    """
+
+    finding: Finding | None = None
+    causes: tuple[Finding, ...] = ()
+    next_steps: tuple[NextStep, ...] = ()
+    doubt: Finding | None = None
+    stage: ExplainedStage | None = None
+
+    @classmethod
+    def of(cls, part: str, place: str, finding: Finding, text: str = "", basis: Basis = Basis.READ) -> Hop:
+        """Return the hop for a finding that has a verdict."""
+        effect = _EFFECTS.get(finding.verdict, Effect.MAY_STOP)
+        steps = (NextStep(finding.key, finding.next_step),) if finding.next_step else ()
+        return cls(part, place, text, effect, basis, finding, next_steps=steps)
+
+    @classmethod
+    def unread(cls, part: str, place: str, finding: Finding, text: str = "") -> Hop:
+        """Return the hop for a part that could not be read."""
+        hop = cls.of(part, place, replace(finding, verdict=Verdict.UNKNOWN), text)
+        return replace(hop, effect=Effect.NOT_READ)
+
+    @property
+    def is_loss(self) -> bool:
+        """Whether it is known to lose some or all packets."""
+        return (self.stops or self.effect is Effect.STOPS_SOME) and self.basis is not Basis.ASSUMED
+
+    @property
+    def statement(self) -> Finding:
+        """Its finding, or else one that is made of its row."""
+        if self.finding:
+            return self.finding
+        key = PATH_UNREAD if self.effect is Effect.NOT_READ else self.part
+        verdict = _VERDICTS.get(self.effect, Verdict.DELIVERED if self.passes else Verdict.UNKNOWN)
+        return verdict_finding(
+            key, verdict, tr("{name}: {text}", name=self.place, text=self.text), place=self.place
+        )
+
+    def in_doubt(self, doubt: Finding) -> Hop:
+        """Return a loss as only assumed, for the reason ``doubt``."""
+        return replace(self, basis=Basis.ASSUMED, doubt=doubt)
+
+    def in_reply(self) -> Hop:
+        """Return the hop with a finding that is worded for a reply."""
+        if self.passes or self.finding is None:
+            return self
+        why = self.finding.title
+        title = (
+            tr("Reply lost: {reason}", reason=why)
+            if self.stops
+            else tr("The reply may be lost. {why}", why=why)
+        )
+        return replace(
+            self, finding=replace(self.finding, title=title, facts={**self.finding.facts, "is_reply": True})
+        )
+
+
+def obstacle(hops: Iterable[Hop]) -> Hop | None:
+    """Return the first hop that stops packets; else the first that may, or was not read. None if all pass."""
+    return min(
+        (hop for hop in hops if not hop.passes),
+        key=lambda hop: (not hop.is_loss, not hop.stops, hop.effect is Effect.NOT_READ),
+        default=None,
+    )
+
+
+def last_described(hops: Sequence[Hop]) -> Hop:
+    """Return the hop that states where a passing packet goes."""
+    return next((hop for hop in reversed(hops) if hop.finding), hops[-1])
+
+
+def swapped(hops: Iterable[Hop], old: Hop, new: Hop) -> tuple[Hop, ...]:
+    """Return the hops with one in place of another."""
+    return tuple(new if hop is old else hop for hop in hops)

@@ -1,0 +1,84 @@
+"""Simulate legs without explaining their stages, so that thousands of connections take seconds."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.network.gateways.pods import GatewayPass
+from ko_tui.backend.paths.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
+from ko_tui.backend.paths.diagnosis.details import attributed
+from ko_tui.backend.paths.hops import swapped
+from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
+from ko_tui.backend.paths.trace.gateway import pass_gateway
+from ko_tui.backend.paths.trace.local import simulate_verdict
+from ko_tui.backend.paths.trace.model import Leg, TracePlan
+from ko_tui.errors import ClusterError
+from ko_tui.i18n import join
+from ko_tui.ovn.simulate.conntrack import Tracker
+
+
+class QuickTracer:
+    """Traces legs, and records what their packets met. The methods raise KoError.
+
+    Without ``names_rules``, a loss names the policy but need not name its rule.
+    """
+
+    def __init__(self, cluster: Cluster, cancel: Cancel | None = None, *, names_rules: bool = True) -> None:
+        self._cluster = cluster
+        self._cancel = cancel
+        self.names_rules = names_rules
+        self.legs: list[Leg] = []
+        self.causes: list[Finding] = []  # those that name an object
+
+    @property
+    def gateways(self) -> list[GatewayPass]:
+        """The gateway pods that the requests reached."""
+        return [leg.observed.gateway for leg in self.legs if leg.observed.gateway]
+
+    def trace(self, plan: TracePlan, connections: Tracker | None = None) -> Leg:
+        """Return the leg of the packet that decides a connection. The finding of a loss includes its cause."""
+        leg = self._simulate(plan, connections)
+        if not leg.traced.is_reply:
+            leg = pass_gateway(self._cluster, trace_deciding_packet(leg, self._simulate))
+        if leg.diagnosis.is_by_flows and not leg.end.passes:
+            cause = self._find_cause(leg)
+            title = describe_loss(leg, cause if cause and cause.title else None)
+            loss = replace(
+                leg.end.statement, key=leg.diagnosis.reason_key, title=title, cause=cause and cause.cause
+            )
+            end = replace(attributed(leg.end, cause, leg.traced), finding=loss)
+            leg = replace(leg, hops=swapped(leg.hops, leg.end, end))
+        self.legs.append(leg)
+        return leg
+
+    def _simulate(self, plan: TracePlan, connections: Tracker | None = None) -> Leg:
+        leg = simulate_verdict(self._cluster, plan, cancel=self._cancel, connections=connections)
+        return leg if connections else trace_worst_next_hop(leg, self._simulate)
+
+    def _find_cause(self, leg: Leg) -> Finding | None:
+        # A hairpin has the Service's address as its source, so the rule alone would mislead.
+        is_hairpin = not leg.traced.is_reply and leg.traced.last_address() in leg.plan.source.ips
+        detail = CauseDetail.PEER if is_hairpin else CauseDetail.RULE
+        cause = None
+        with suppress(ClusterError):  # the loss is then described by its flow
+            cause = find_cause(leg.traced, leg.model, detail if self.names_rules else CauseDetail.OBJECT)
+        if cause is not None and cause.cause is not None:
+            self.causes.append(cause)
+        return cause
+
+
+def describe_loss(result: Leg, cause: Finding | None) -> str:
+    """Return in one sentence why the flows lose a packet."""
+    flows = result.flows
+    if cause is None:
+        return flows.reason[:1].upper() + flows.reason[1:] or flows.headline
+    if result.diagnosis.reason_key == "resolve":  # the cause only adds where the next hop comes from
+        return join(" ", (flows.headline, cause.title))
+    if cause.key in UNNAMED_CAUSES and cause.cause is not None:
+        return f"{cause.cause.kind} {cause.cause.path}: {cause.title}"
+    return cause.title
