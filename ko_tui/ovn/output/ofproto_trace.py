@@ -12,6 +12,7 @@ from itertools import chain, pairwise
 from msgspec import Struct, field
 
 from ko_tui.ovn.output.datapath_flows import carried_out, output_ports
+from ko_tui.ovn.output.mirror_copies import own_actions, without_openflow_copies
 from ko_tui.util.regex import any_of, regex
 
 _RULE = regex(
@@ -93,6 +94,7 @@ class OfBlock(Struct):
     resumed_because: str = ""
     datapath_actions: str = ""
     rules: list[OfRule] = field(default_factory=list)
+    own_actions: str = ""  # the datapath actions without the copies for mirrors
 
 
 class OfTrace(Struct):
@@ -112,8 +114,16 @@ def parse(text: str) -> OfTrace:
     """Return the passes and the verdict of an ofproto/trace. Never raises."""
     trace = OfTrace()
     builder = _Builder(trace)
+    text = without_openflow_copies(text)
     for line in text.removesuffix("\n").split("\n"):
         builder.take(line)
+    is_ovn = "reg14" in text  # the logical input port
+    passes = [
+        ("\n".join(line for rule in block.rules for line in rule.lines), block.datapath_actions)
+        for block in trace.blocks
+    ]
+    for block, actions in zip(trace.blocks, own_actions(passes), strict=True):
+        block.own_actions = actions if is_ovn else block.datapath_actions
     _judge(trace, text)
     return trace
 
@@ -216,7 +226,7 @@ class _Builder:
 
 def _judge(trace: OfTrace, text: str) -> None:
     """Set the verdict of a trace, with its outputs or the reason for its drop."""
-    passes = [list(carried_out(block.datapath_actions)) for block in trace.blocks if block.datapath_actions]
+    passes = [list(carried_out(block.own_actions)) for block in trace.blocks if block.datapath_actions]
     if not passes:
         trace.problem = text.strip().splitlines()[0] if text.strip() else "it printed nothing"
         return

@@ -226,8 +226,10 @@ class _Judge:
 
     def _line(self, line: TraceLine, branch: _Branch) -> None:
         if line.output is not None:
-            if id(line) in self._continued_outputs:
-                branch.ended = True  # The ingress pipeline of the peer port continues it.
+            if id(line) in self._continued_outputs or line.output.type == "mirror":
+                branch.ended = (
+                    True  # The ingress pipeline of the peer port continues it, or it is only a copy.
+                )
             elif line.output.type == "patch" and branch.stage is self._last:
                 self._end(branch, Verdict.UNKNOWN, UNFINISHED)  # It has a peer, so the text was cut off.
             else:

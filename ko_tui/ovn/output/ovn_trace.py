@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
+from ko_tui.ovn.output.mirror_copies import without_logical_copies
 from ko_tui.ovn.output.outcomes import judge
 from ko_tui.ovn.output.trace_model import Block, Output, Stage, Trace, TraceLine, TraceNode
 from ko_tui.util.regex import regex
@@ -76,6 +77,7 @@ def parse(text: str) -> Trace:
 
     trace = Trace(text)
     builder = Builder(trace)
+    text = without_logical_copies(text)
     if is_summary(text):
         trace.flow = next((line[2:].strip() for line in text.splitlines() if line.startswith("# ")), "")
         trace.children = read_summary(text, builder)

@@ -61,7 +61,7 @@ class SentPacket(Struct, frozen=True):
 def sent_packets(block: OfBlock) -> Iterator[SentPacket]:
     """Yield every copy that one pass through the switch sends, with the changes made to it."""
     protocol, fields = read_flow(block.flow)
-    yield from _walk(block.datapath_actions, protocol, fields, 0)
+    yield from _walk(block.own_actions, protocol, fields, 0)
 
 
 def _walk(actions: str, protocol: str, fields: dict[str, str], depth: int) -> Iterator[SentPacket]:

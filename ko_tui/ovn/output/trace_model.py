@@ -1,6 +1,6 @@
 """The trace of a packet through logical pipelines: what ``ovn-trace`` prints, as a tree.
 
-Both the parser of ovn-trace's output and the simulator make this model.
+Both the parser of ovn-trace's output and the simulator make this model. It does not have the path of a mirror's copy.
 """
 
 from __future__ import annotations
@@ -57,6 +57,13 @@ class Stage(Struct):
     def actions(self) -> list[str]:
         """The action statements in order, as text (``reg0[0] = 1;``)."""
         return [line.text for line in self.lines if line.kind == "action"]
+
+    @property
+    def mirror_port(self) -> str | None:
+        """The port that gets a copy of the packet, if this stage has a mirror."""
+        return next(
+            (line.text[7:].strip('");') for line in self.lines if line.text.startswith("mirror(")), None
+        )
 
 
 # Each use of conntrack whose result OVN needs; and a choice, for which a packet is hashed once (OVN, lib/actions.c).

@@ -17,6 +17,7 @@ class OutputNode(msgspec.Struct, eq=False):
     text: str = ""  # of a title
     stage: Stage | None = None  # of a table
     always_indent: bool = False
+    is_mirrored: bool = False
     children: list[OutputNode | TraceLine | str] = []
 
     def add(self, line: TraceLine | str) -> None:
@@ -30,8 +31,11 @@ class OutputNode(msgspec.Struct, eq=False):
         return child
 
 
-def layout(root: OutputNode) -> Iterator[tuple[int, OutputNode | TraceLine | str]]:
-    """Yield the column and content of everything below ``root``, in printed order. A last child is not indented."""
+def layout(root: OutputNode, *, mirrored: bool = True) -> Iterator[tuple[int, OutputNode | TraceLine | str]]:
+    """Yield the column and content of everything below ``root``, in printed order. A last child is not indented.
+
+    ``mirrored`` includes the copies for mirrors.
+    """
     stack: list[tuple[list[OutputNode | TraceLine | str], int, int]] = [(root.children, 0, 0)]
     while stack:
         nodes, start, level = stack.pop()
@@ -39,6 +43,8 @@ def layout(root: OutputNode) -> Iterator[tuple[int, OutputNode | TraceLine | str
             node = nodes[number]
             if not isinstance(node, OutputNode):
                 yield 4 * (level + 1), node
+                continue
+            if node.is_mirrored and not mirrored:
                 continue
             is_indented = number + 1 < len(nodes) or node.always_indent
             yield 4 * (level + is_indented), node

@@ -93,7 +93,7 @@ class Simulation(Struct):
         if self._trace is None:
             self._trace = trace = Trace("", flow=self.flow)
             builder = Builder(trace)
-            for column, node in layout(self.root):
+            for column, node in layout(self.root, mirrored=False):
                 if not isinstance(node, OutputNode):
                     builder.add(builder.line(node) if isinstance(node, str) else node)
                 elif node.stage is not None:

@@ -306,13 +306,17 @@ class Walker:
         self.enter_table(datapath, state, to_table, to_pipeline, parent)
 
     def mirror(self, action: ActionCall, step: Step, state: State, parent: OutputNode) -> None:
-        """Run ``mirror``: a copy leaves by another port (25.09 and later)."""
+        """Run ``mirror``: a copy leaves by another port (25.09 and later). Its tables are only printed."""
         port = self.southbound.ports.get(action.arguments["port"].value)
         if port is None or port.datapath is not step.datapath:
             parent.add("/* omitting output because no taget port found. */")
             return
         copied = state | {"inport": 0, "outport": port.tunnel_key}
-        self.enter_table(step.datapath, copied, 0, "egress", parent.title("clone"))
+        clone = parent.title("clone")
+        clone.is_mirrored = True
+        own_steps = len(self.steps)
+        self.enter_table(step.datapath, copied, 0, "egress", clone)
+        del self.steps[own_steps:]
 
     def output(self, step: Step, state: State, parent: OutputNode) -> None:
         """Run ``output``: enter the egress pipeline of each output port, or leave the datapath."""

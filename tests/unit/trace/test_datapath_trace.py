@@ -180,7 +180,7 @@ def test_a_tunnel_of_either_datapath() -> None:
     ends = "dl_src=00:00:00:00:00:01,dl_dst=00:00:00:00:00:02,nw_src=1.1.1.1,nw_dst=2.2.2.2"
     flow = f"udp,in_port=6,{ends},nw_ttl=64,tp_src=1,tp_dst=53"
     actions = f"set(eth(src=00:00:00:00:00:03,dst=00:00:00:00:00:04)),set(ipv4(ttl=63)),set(udp(dst=5353)),{kernel},2"
-    (copy,) = sent_packets(OfBlock(flow=flow, datapath_actions=actions))
+    (copy,) = sent_packets(OfBlock(flow=flow, own_actions=actions))
     made = copy.openflow(9)
     assert made.startswith(
         "udp,in_port=9,tun_id=0x1,tun_src=172.18.0.3,tun_dst=172.18.0.4,tun_metadata0=0x5000d,"
@@ -208,9 +208,7 @@ def test_what_the_datapath_does_in_chinese() -> None:
 
 def test_what_a_clone_changes_is_the_clone_s() -> None:
     flow = "tcp6,in_port=6,dl_src=00:00:00:00:00:01,ipv6_src=fd00::1,ipv6_dst=fd00::2,tp_src=1,tp_dst=2"
-    copies = list(
-        sent_packets(OfBlock(flow=flow, datapath_actions="clone(set(eth(src=00:00:00:00:00:09)),3),4"))
-    )
+    copies = list(sent_packets(OfBlock(flow=flow, own_actions="clone(set(eth(src=00:00:00:00:00:09)),3),4")))
     assert [(c.port, c.fields["dl_src"][-1]) for c in copies] == [("3", "9"), ("4", "1")]
     assert copies[0].fields["tcp_dst"] == "2" and copies[0].protocol == "tcp6"
     assert read_flow("icmp6,icmp_type=128,icmp_code=0,reg0=0x1")[1] == {

@@ -111,7 +111,7 @@ def flow_notes(flows: ExplainedTrace) -> tuple[Finding, ...]:
 
 
 def _flow_note(text: str) -> Finding:
-    if isinstance(text, EndpointRemark):
-        return info_note("random_endpoint", str(text))
+    if isinstance(text, Remark):
+        return info_note("random_endpoint" if isinstance(text, EndpointRemark) else "flows", str(text))
     key = text.context.removeprefix("note.") if isinstance(text, Phrase) else ""
     return warning_note(key or "flows", text)

@@ -256,6 +256,11 @@ def _output_port(visit: _Visit) -> StageEffect | None:
     return _effect("to_port", Weight.DETAIL if label == port else Weight.MINOR, port=label)
 
 
+def _mirror(visit: _Visit) -> StageEffect | None:
+    port = visit.explained.stage.mirror_port
+    return _effect("mirror", Weight.MAJOR, port=port) if port else None
+
+
 def _qos(visit: _Visit) -> StageEffect | None:
     if dscp := visit.wrote("ip.dscp"):
         return _rewrite("dscp", Weight.MAJOR, value=dscp)
@@ -337,6 +342,7 @@ _RULES: tuple[Callable[[_Visit], StageEffect | None], ...] = (
     _router_policy,
     _next_hop_mac,
     _output_port,
+    _mirror,
     _qos,
     _conntrack,
     _fixed_step,

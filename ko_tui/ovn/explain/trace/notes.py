@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import EndpointRemark, ExplainedStage
+from ko_tui.ovn.explain.model import EndpointRemark, ExplainedStage, Remark
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
@@ -187,6 +187,8 @@ def _dropped_copies(trace: Trace, stages: Sequence[ExplainedStage], names: Objec
 def _stage_notes(stage: ExplainedStage) -> Iterator[str]:
     if "random_backend" in stage.assumption_keys:
         yield EndpointRemark(_random_backend(stage))
+    if port := stage.stage.mirror_port:
+        yield Remark(tr("A copy goes to the mirror port {port}.", port=port))
     for limit in filter(None, map(RATE_LIMIT.match, stage.stage.actions)):
         yield text_for("note.limit", rate=limit[1])
     for assumption, note in _ASSUMPTION_NOTES.items():
