@@ -9,6 +9,7 @@ from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.trace_model import (
     GATEWAY_SNAT,
     IMPOSSIBLE_STATE,
+    NO_LOCAL_BACKEND,
     NO_PORT,
     NO_TABLE,
     REMOTE,
@@ -236,6 +237,8 @@ class _Judge:
                 self._output(line, branch)
         elif line.kind == "action":
             self._action(line.text, branch)
+        elif line.text == NO_LOCAL_BACKEND:
+            self._end(branch, Verdict.DROPPED, "no_local_backend")
         elif line.text.startswith(_MIRROR_OMITTED) and line.kind == "comment":
             branch.ended = True  # This is a mirror's copy, not the packet.
         elif line.text.startswith("/* omitting output") and line.kind == "comment":

@@ -142,6 +142,7 @@ class Trace(Struct, dict=True):
     assumptions: list[str] = field(default_factory=list)  # keys of what was assumed or guessed
     # Flows that ovn-trace could not read, and why.
     skipped: list[tuple[str, str]] = field(default_factory=list)
+    uses_bindings: bool = False  # each stage was evaluated on its node, which ovn-trace does not do
 
     @property
     def tool_is_too_old(self) -> bool:
@@ -230,6 +231,7 @@ def _conntrack_passes(trace: Trace) -> tuple[int | None, int]:
     return before_reply, passes
 
 
+NO_LOCAL_BACKEND = "/* No backend on this node. */"  # only the simulator prints it
 UNFINISHED = "unfinished"  # the reason of a branch that has no end in the text
 UNBOUND = "unbound"
 """The reason of a branch that ends at a port which is not bound to a node."""

@@ -15,10 +15,14 @@ from functools import lru_cache
 from itertools import chain
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ko_tui.ovn.addresses import canonical_port_entry
 from ko_tui.ovn.language.actions import ActionCall, Assign, ResultCall
+from ko_tui.ovn.language.arguments import LbBackend
 from ko_tui.ovn.language.lexer import ip4, ip6
 from ko_tui.ovn.language.match import FieldRef
+from ko_tui.ovn.output.trace_model import NO_LOCAL_BACKEND
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.simulate.conntrack import ConnectionKey, Tracker, connection_key
 from ko_tui.ovn.simulate.effects import Effects
@@ -310,6 +314,7 @@ class NetworkWalker(Walker):
         port = datapath.ports.get(state["inport"] & 0xFFFF)
         southbound = self.southbound
         if port and port.type != "remote" and (chassis := southbound.chassis_of(port.name)):
+            self.uses_bindings = True
             return state | {"chassis": chassis}
         chassis = entry_chassis(southbound, datapath, state["eth.dst"])
         is_flooded = port is not None and port.type == "localnet" and _is_flooded_lookup(state)
@@ -462,6 +467,11 @@ class NetworkWalker(Walker):
         zone = self.zone(step, state)
         family = 4 if state["eth.type"] == Eth.IP else 6
         backends = action.arguments.get("backends", ())
+        if action.name == "ct_lb_mark_local" and backends and self.uses_bindings:
+            backends = self._local_backends(action, state, parent)
+            if not backends:
+                parent.add(NO_LOCAL_BACKEND)
+                return
         chosen = self._choose_backend(backends, family, parent) if backends else None
         if backends and chosen is None:
             return
@@ -480,6 +490,19 @@ class NetworkWalker(Walker):
         name = "ct_lb" if action.name == "ct_lb" else "ct_lb_mark"
         self._fork(step, tracked, parent.title(self._nat_title(name, state, tracked)))
         self.flood_aborted = len(backends) > 1  # chosen by the packet's hash, as ``select`` does
+
+    def _local_backends(self, action: ActionCall, state: State, parent: OutputNode) -> Sequence[LbBackend]:
+        """Return the backends on the packet's node, and remove the others from the action that was printed last."""
+        local = tuple(
+            backend
+            for backend in action.arguments["backends"]
+            if self.southbound.chassis_of(backend.logical_port or "") == state["chassis"]
+        )
+        if local != action.arguments["backends"]:
+            self.choices.correct("locality")
+            arguments = {**action.arguments, "backends": local} if local else {}
+            parent.children[-1] = str(replace(action, arguments=arguments))
+        return local
 
     def ct_commit(self, action: ActionCall, step: Step, state: State) -> None:
         """Run ``ct_commit``: store the connection with its marks. The packet does not change."""

@@ -8,6 +8,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.explain.trace.locality import RESIDENT_PORT, uses_local_backends
 from ko_tui.ovn.output.outcomes import judge
 from ko_tui.ovn.output.ovn_trace import Builder
 from ko_tui.ovn.output.trace_model import Trace, TraceLine, states_for_answer
@@ -48,6 +49,7 @@ class Simulation(Struct):
     corrections: tuple[str, ...] = ()
     tracker: Tracker | None = None
     missing_sets: tuple[str, ...] = ()
+    uses_bindings: bool = False
     _trace: Trace | None = None
 
     @property
@@ -91,7 +93,7 @@ class Simulation(Struct):
     def tree(self) -> Trace:
         """Return the same object as ``trace``, without the cost of formatting its text."""
         if self._trace is None:
-            self._trace = trace = Trace("", flow=self.flow)
+            self._trace = trace = Trace("", flow=self.flow, uses_bindings=self.uses_bindings)
             builder = Builder(trace)
             for column, node in layout(self.root, mirrored=False):
                 if not isinstance(node, OutputNode):
@@ -197,6 +199,7 @@ class Simulator:
             corrections=tuple(choices.corrections),
             tracker=walker.tracker,
             missing_sets=tuple(walker.missing_sets),
+            uses_bindings=walker.uses_bindings,
         )
 
     def _scope(self, port_number: Callable[[str], int | None]) -> Scope:
@@ -243,6 +246,19 @@ def _differs_by_connection(step: Step) -> bool:
     return step.flow not in step.flow.stage.matching(step.state | {"chassis": 0})
 
 
+def _takes_flow_of_other_node(plain: Simulation, network: Simulation) -> bool:
+    """Return whether ovn-trace takes a flow that the node lacks, because a port is bound to another one."""
+    nodes = {(step.datapath.uuid, step.pipeline): step.state["chassis"] for step in reversed(network.steps)}
+    return network.uses_bindings and any(
+        step.flow
+        not in step.flow.stage.matching(
+            step.state | {"chassis": nodes.get((step.datapath.uuid, step.pipeline), 0)}
+        )
+        for step in plain.steps
+        if step.flow is not None and RESIDENT_PORT.search(step.flow.match)
+    )
+
+
 def simulate_in_network(
     simulator: Simulator, plain: Simulation, *, begins: bool = False, any_path: bool = False
 ) -> Simulation | None:
@@ -253,7 +269,7 @@ def simulate_in_network(
 
     By default, a different result counts only if a known fault of ovn-trace explains it. With ``begins``, the packet
     starts a connection, and a difference caused by real conntrack states counts too. With ``any_path``, the trace is
-    also returned if only its path differs.
+    also returned if only its path differs. So is a path that depends on the node of a port.
     """
     if plain.request is None or not _is_first_packet(plain, plain.request[2], begins):
         return None
@@ -263,9 +279,12 @@ def simulate_in_network(
     if network.text == plain.text:
         return None
     differences = _known_differences(network)
+    if _takes_flow_of_other_node(plain, network):
+        differences += ("locality",)
     if _same_result(network.trace(), plain.trace(), compare_drops=bool(differences)):
         network.corrections = ()
-        return network if any_path else None
+        depends_on_node = "locality" in differences or uses_local_backends(network.trace())
+        return network if any_path or depends_on_node else None
     if not differences and not begins:
         return None
     network.corrections = differences or ("connections",)

@@ -85,6 +85,8 @@ class Walker:
     """Runs one trace. ``NetworkWalker`` overrides the steps in which real nodes differ from ovn-trace."""
 
     tracker: Tracker | None = None
+    uses_bindings = False
+    """Whether the packet's node is that of a bound port, and not a guess."""
     flood_aborted = False
     """Whether the last copy of a flooded packet was recirculated, which aborts the rest of the flood."""
 

@@ -14,12 +14,18 @@ from ko_tui.util.regex import regex
 
 _MAX_LISTED = 5
 _BACKENDS = regex(r"\bbackends=([^;)]+)")
+_LOGICAL_PORT = regex(r'"[^"]*":')  # before each backend of ct_lb_mark_local
 
 
 def load_balancer_backends(trace: Trace) -> Sequence[str]:
     """Return the backends of the first load balancer in a trace."""
     backends = next(filter(None, map(_BACKENDS.search, trace.actions)), None)
-    return canonical_text(backends[1]).split(",") if backends else []
+    return split_backends(backends[1]) if backends else []
+
+
+def split_backends(text: str) -> list[str]:
+    """Return the addresses and ports in the argument ``backends`` of an action."""
+    return canonical_text(_LOGICAL_PORT.sub("", text)).split(",")
 
 
 def host_of(endpoint: str) -> str:

@@ -14,6 +14,7 @@ from ko_tui.backend.access.kinds.nat_gateways import VpcNatGateway
 from ko_tui.backend.access.kinds.registry import GATEWAY_NAT_KINDS
 from ko_tui.backend.access.snapshot.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.access.source import PODS
+from ko_tui.backend.model.facts.services import split_backends
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import inventory_findings, known_objects
 from ko_tui.backend.model.simulator import use_simulator
@@ -182,7 +183,7 @@ class NetworkState:
         self, source: Endpoint, service: Endpoint, traffic: Traffic, request: Simulation
     ) -> ConnectionOutcome:
         backend_lists = _BACKENDS.findall(_actions(request))
-        backends = backend_lists[-1].split(",") if backend_lists else []
+        backends = split_backends(backend_lists[-1]) if backend_lists else []
         return ConnectionOutcome(
             backends_text(
                 {backend: self._responds(source, service, traffic, backend) for backend in backends}

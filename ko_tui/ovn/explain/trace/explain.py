@@ -87,6 +87,7 @@ class _Walk:
         self, trace: Trace, version: OvnVersion, names: ObjectNames, backend: str, *, with_texts: bool
     ) -> None:
         self.stages: list[ExplainedStage] = []
+        self._evaluated = ("chassis", "ct_lb_mark_local") if trace.uses_bindings else ()
         self._version = version
         self._names = names
         self._backend = backend
@@ -114,6 +115,7 @@ class _Walk:
     def _visit_stage(self, stage: Stage, index: int) -> None:
         step = self._steps[index]
         explained = explain_stage(stage, step, self._stage_context(stage, index))
+        explained.assumption_keys = [key for key in explained.assumption_keys if key not in self._evaluated]
         explained.distance = len(self.stages) - step.branch.last_stage
         step.branch.last_stage = len(self.stages)
         self.stages.append(explained)

@@ -10,6 +10,7 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedStage, Remark
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.trace.locality import uses_local_backends
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import known_value
@@ -45,6 +46,7 @@ def trace_notes(trace: Trace, stages: Sequence[ExplainedStage], names: ObjectNam
         *_errors(trace),
         *_skipped_flows(trace),
         *_missing_openflow(stages),
+        *_assumed_node(trace),
         *_dropped_reply(trace),
         *_open_ends(trace),
         *_other_zone(trace, stages),
@@ -117,6 +119,11 @@ def _missing_openflow(stages: Sequence[ExplainedStage]) -> Iterator[str]:
 def _lacks_openflow(stage: Stage) -> bool:
     """Return whether ``ovn-trace --ovs`` found no OpenFlow flow for a stage."""
     return any(line.kind == "openflow" and line.text.startswith("***") for line in stage.lines)
+
+
+def _assumed_node(trace: Trace) -> Iterator[str]:
+    if not trace.uses_bindings and uses_local_backends(trace):
+        yield text_for("note.assumed_local")
 
 
 def _dropped_reply(trace: Trace) -> Iterator[str]:
