@@ -24,6 +24,9 @@ from ko_tui.ovn.language.arguments import (
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.decoders import convert
+from ko_tui.util.regex import regex
+
+_CALL = regex(r"(?:\S+ = (?=\w+\())?([a-z]\w*)(?:[(;]| \{)")
 
 
 class Form(Struct, frozen=True):
@@ -169,3 +172,9 @@ def forms(version: OvnVersion) -> Mapping[str, Form]:
 
 ALL_FORMS = {**forms(KNOWN[-1]), "ct_commit": forms("22.03")["ct_commit"]}
 """The actions of all releases, each with every argument that it ever had."""
+
+
+def unknown_call(statement: str) -> str | None:
+    """Return the name of the action that a statement calls, if it is not in any known release."""
+    call = _CALL.match(statement)
+    return call[1] if call and call[1] not in ALL_FORMS else None

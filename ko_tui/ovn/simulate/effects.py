@@ -172,6 +172,8 @@ class Effects:
                 parent.add("/* The remote FDB table is different per each chassis. */")
             case "chk_evpn_arp":
                 self._lookup_evpn(action, state, parent)
+            case "nf_lookup_orig_inport":
+                self._store_result(action, state, parent, 0, "/* Assumed nf_lookup_orig_inport miss. */")
             case "ct_state_save":
                 saved = state["ct_state"] & 0xFF if state["ct_state"] & Ct.TRK else 0
                 self._store_result(action, state, parent, saved, f"/* {action.field} = {saved}; */")

@@ -9,6 +9,7 @@ from sys import intern
 
 import msgspec
 
+from ko_tui.ovn.language.action_forms import unknown_call
 from ko_tui.ovn.language.action_parser import parse as parse_actions
 from ko_tui.ovn.language.actions import DROP, Action, Next, Pipeline, UnknownAction
 from ko_tui.ovn.language.lexer import LanguageError, quote
@@ -289,6 +290,8 @@ class FlowTable:
         needed = prerequisites(
             actions, self.scope.symbols, any_family=not self.index.southbound.before("25.03")
         )
+        if any(isinstance(action, UnknownAction) for action in actions):
+            match = all_of([match, lambda state: state["chassis"] != 0])  # ovn-trace skips the flow
         test = all_of([match, *map(self.scope.predicate, needed)])
         if '"' not in flow.match and "@" not in flow.match:
             self.index.shared_tests[key] = test
@@ -476,7 +479,8 @@ class FlowIndex:
         except LanguageError as error:
             # A release between two known ones may support more actions than the older one.
             parsed = parse_actions(text, version=version, pipeline=pipeline, table=table, strict=False)
-            if any(isinstance(action, UnknownAction) for action in parsed):
+            # The nodes of a newer release run its new actions, so only an invalid one excludes the flow.
+            if any(isinstance(action, UnknownAction) and not unknown_call(action.text) for action in parsed):
                 raise error from None
         return [] if parsed == [DROP] else parsed
 

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.locality import RESIDENT_PORT, uses_local_backends
+from ko_tui.ovn.language.actions import UnknownAction
 from ko_tui.ovn.output.outcomes import judge
 from ko_tui.ovn.output.ovn_trace import Builder
 from ko_tui.ovn.output.trace_model import Trace, TraceLine, states_for_answer
@@ -234,6 +235,8 @@ def _known_differences(simulation: Simulation) -> tuple[str, ...]:
         differences.append("dscp")
     if any("^" in flow.written for flow in flows):
         differences.append("template")
+    if any(isinstance(action, UnknownAction) for flow in flows for action in flow.actions):
+        differences.append("unknown_action")
     if any(map(_differs_by_connection, simulation.steps)):
         differences.insert(0, "ct_translation")
     return tuple(dict.fromkeys(differences))
@@ -269,7 +272,7 @@ def simulate_in_network(
 
     By default, a different result counts only if a known fault of ovn-trace explains it. With ``begins``, the packet
     starts a connection, and a difference caused by real conntrack states counts too. With ``any_path``, the trace is
-    also returned if only its path differs. So is a path that depends on the node of a port.
+    also returned if only its path differs. So is a path that depends on the node of a port, or has an unknown action.
     """
     if plain.request is None or not _is_first_packet(plain, plain.request[2], begins):
         return None
@@ -283,8 +286,8 @@ def simulate_in_network(
         differences += ("locality",)
     if _same_result(network.trace(), plain.trace(), compare_drops=bool(differences)):
         network.corrections = ()
-        depends_on_node = "locality" in differences or uses_local_backends(network.trace())
-        return network if any_path or depends_on_node else None
+        path_matters = {"locality", "unknown_action"} & {*differences} or uses_local_backends(network.trace())
+        return network if any_path or path_matters else None
     if not differences and not begins:
         return None
     network.corrections = differences or ("connections",)

@@ -9,8 +9,11 @@ from typing import Any
 
 import pytest
 
+from ko_tui.ovn.explain.trace.explain import explain_trace
+from ko_tui.ovn.explain.trace.lossy_actions import Meter, NotEvaluated, lossy_actions
 from ko_tui.ovn.language.match_parser import MAX_PARENTHESES
 from ko_tui.ovn.ovsdb.file import loads
+from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.walker import TABLES_PER_THREAD, Walker
@@ -203,3 +206,22 @@ def test_a_match_with_bits_that_run_backwards_is_left_out() -> None:
         "25.03.3",
     )
     assert "ip4.src[0..1] == 5" in made.text  # of 5 OVN takes the two lowest bits
+
+
+def test_a_meter_has_its_rate_and_burst() -> None:
+    stages = run([("ingress", 0, "1", "set_meter(8, 2); reg0 = reg1; next;")], "25.03.3").stages()
+    assert list(lossy_actions(stages)) == [Meter(stages[0], 8, 2)]
+
+
+@pytest.mark.parametrize("action", ["police;", "police(3);", "reg0[1] = police();", "police { next; };"])
+def test_a_node_takes_a_flow_with_an_unknown_action(action: str) -> None:
+    simulation = run([("ingress", 0, "1", f"{action} next;")], "26.09.0", tracker=Tracker())
+    stages = simulation.stages()
+    assert list(lossy_actions(stages)) == [NotEvaluated(stages[0], "police")]
+    assert "The action police" in explain_trace(simulation.trace()).notes[0]
+
+
+def test_the_actions_for_network_functions_are_known() -> None:
+    actions = ["nf_learn_orig_inport(ipv6 = false);", "reg8[24] = nf_lookup_orig_inport();", "next;"]
+    stages = run([("ingress", 0, "1", " ".join(actions))], "26.09.0").stages()
+    assert stages[0].stage.actions == actions

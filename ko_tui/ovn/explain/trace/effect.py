@@ -17,7 +17,7 @@ from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY, acl_use, admin_tier
-from ko_tui.ovn.explain.trace.notes import RATE_LIMIT
+from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.symbolic_packet import NO_MAC, UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.trace.trail import ROUTING_STAGES
@@ -264,8 +264,8 @@ def _mirror(visit: _Visit) -> StageEffect | None:
 def _qos(visit: _Visit) -> StageEffect | None:
     if dscp := visit.wrote("ip.dscp"):
         return _rewrite("dscp", Weight.MAJOR, value=dscp)
-    meter = next(filter(None, map(RATE_LIMIT.match, visit.explained.stage.actions)), None)
-    return _effect("rate_limit", Weight.MAJOR, rate=meter[1]) if meter else None
+    meter = next(lossy_actions([visit.explained]), None)
+    return StageEffect("rate_limit", meter.text, Weight.MAJOR) if isinstance(meter, Meter) else None
 
 
 def _conntrack(visit: _Visit) -> StageEffect | None:

@@ -11,6 +11,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedStage, Remark
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.locality import uses_local_backends
+from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import known_value
@@ -29,8 +30,6 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 MAX_ERRORS = 3
-RATE_LIMIT = regex(r"set_meter\((\d+)")
-"""The action of a QoS rule, with its rate in kbit/s (ovn-sb(5))."""
 _DESTINATION_PORTS = regex(r"\b(tcp|udp|sctp)\.dst == (\d+|\{[^{}]*\})")
 _ASSUMPTION_NOTES = {
     "random_choice": "note.random_choice",
@@ -196,8 +195,11 @@ def _stage_notes(stage: ExplainedStage) -> Iterator[str]:
         yield EndpointRemark(_random_backend(stage))
     if port := stage.stage.mirror_port:
         yield Remark(tr("A copy goes to the mirror port {port}.", port=port))
-    for limit in filter(None, map(RATE_LIMIT.match, stage.stage.actions)):
-        yield text_for("note.limit", rate=limit[1])
+    for lossy in lossy_actions([stage]):
+        if isinstance(lossy, Meter):
+            yield text_for("note.limit", rate=lossy.rate)
+        else:
+            yield text_for("note.not_evaluated", action=lossy.action, stage=stage.stage.name)
     for assumption, note in _ASSUMPTION_NOTES.items():
         if assumption in stage.assumption_keys:
             yield text_for(note)

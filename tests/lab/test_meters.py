@@ -1,0 +1,52 @@
+"""The counters of a QoS rule's meter, from a real switch."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import pytest
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.facts.meters import MeterDrops, meter_drops, meter_owner
+from ko_tui.backend.model.unread import UnreadError
+from tests.support.lab.cluster import Lab
+from tests.support.lab.places import until
+from tests.support.lab.running import RunningLab
+
+pytestmark = pytest.mark.lab
+
+
+@pytest.fixture
+def flow(lab_cluster: Lab) -> Iterator[str]:
+    """The logical flow of a QoS rule that drops most pings from client to server."""
+    rule = ("ovn-default", "to-lport", "100", 'outport == "server.default" && icmp4 && ip4.src == 10.16.0.10')
+    lab_cluster.nbctl("--wait=hv", "qos-add", *rule, "rate=1", "burst=1")
+    yield re.findall(r"uuid=0x(\w+).*set_meter\(1, 1\)", lab_cluster.sbctl("--uuid", "lflow-list"))[0].zfill(
+        8
+    )
+    lab_cluster.nbctl("--wait=hv", "qos-del", *rule)
+
+
+def test_the_drops_rise_only_during_traffic(running_lab: RunningLab, flow: str) -> None:
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+
+    def read(uuid: str = flow) -> MeterDrops:
+        with closing(open_session(options)) as session:
+            return meter_drops(current_model(session), "kube-ovn-worker", uuid)
+
+    assert read().dropped == 0
+    with ThreadPoolExecutor() as pool:
+        pool.submit(running_lab.cluster.shell, "default/client", "ping -i 0.1 -w 6 10.16.0.11")
+        until(lambda: read().is_rising, "the meter drops")
+    after = read()
+    assert 0 < after.dropped <= after.packets and not after.is_rising
+    with pytest.raises(UnreadError):
+        read("00000001")
+    with closing(open_session(options)) as session:
+        owner = meter_owner(current_model(session), flow)
+    assert owner is not None and (owner.kind, owner.name) == ("QoS", "100")
