@@ -69,6 +69,7 @@ class Connection:
     service: Service | None = None
     entry: Node | None = None  # the node whose NodePort is called
     is_allowed: bool = True  # by the lab's own policies
+    is_proxied: bool = False  # kube-proxy translates it on the node of its pod
 
     @property
     def words(self) -> list[str]:
@@ -87,7 +88,7 @@ class Connection:
     @property
     def router(self) -> Node | None:
         """The node whose kernel forwards the connection."""
-        return self.client.node if self.address == REMOTE_HOST else self.entry
+        return self.client.node if self.address == REMOTE_HOST or self.is_proxied else self.entry
 
     @property
     def uses_node_stack(self) -> bool:
@@ -133,6 +134,12 @@ def random_connection(random: Random) -> Connection:
 
 def to_dns(pod: Pod) -> Connection:
     return _to_service("DNS", pod_end(pod), DNS)
+
+
+def through_proxy(random: Random) -> Connection:
+    """Return a connection from a pod to a cluster IP, for a cluster without OVN's load balancers."""
+    client, service = pod_end(random.choice(PLAIN_PODS)), random.choice((WEB, WEB, DNS, LARGE_SERVICES[0]))
+    return replace(_to_service("Service by kube-proxy", client, service), is_proxied=True)
 
 
 def to_large_service(random: Random) -> Connection:

@@ -7,6 +7,7 @@ from typing import Any
 
 from tests.support.faults.making import at
 from tests.support.generated_faults.change import Change, Draw
+from tests.support.generated_faults.connections import ROUTER
 from tests.support.lab import central
 from tests.support.lab.cluster import Lab
 from tests.support.lab.places import LabFailed, until
@@ -17,7 +18,7 @@ from tests.support.recordings import FlatRow
 
 _TABLES = (
     "ACL", "Address_Set", "Load_Balancer", "Logical_Router", "Logical_Router_Policy", "Logical_Router_Port",
-    "Logical_Router_Static_Route", "Logical_Switch", "Logical_Switch_Port", "NAT", "Port_Group",
+    "Logical_Router_Static_Route", "Logical_Switch", "Logical_Switch_Port", "Mirror", "NAT", "Port_Group", "QoS",
 )  # fmt: skip
 Rows = dict[tuple[str, str], dict[str, Any]]
 
@@ -83,6 +84,13 @@ def _acl(draw: Draw) -> Change:
     priority = draw.number(1000, 1999) if "allow" in action else draw.number(1000, 4000)
     command = f"acl-add {draw.subnet.name} {direction} {priority} '{match}' {action}"
     return northbound(command, "ACL", f"{priority}|{draw.subnet.name}|stateless")
+
+
+def mirror(draw: Draw) -> Change:
+    """Return a mirror that copies the packets of a pod to a host outside, or to an address without a host."""
+    tunnel = f"{draw.one('gre', 'erspan')} {draw.number(1, 99)}"
+    direction, sink = draw.one("from-lport", "to-lport"), draw.one(ROUTER, ROUTER, "172.18.0.250")
+    return northbound(f"mirror-add copy {tunnel} {direction} {sink} -- lsp-attach-mirror {draw.pod.lsp} copy")
 
 
 def _switch_port(draw: Draw) -> Change:
@@ -199,5 +207,6 @@ def _port_binding(draw: Draw) -> Change:
     )
 
 
+ACLS = (_acl,)
 NORTHBOUND = (_acl, _acl, _switch_port, _switch_port, _router_port, _routing, _routing, _load_balancer)
 SOUTHBOUND = (_logical_flows, _port_binding)

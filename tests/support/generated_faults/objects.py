@@ -34,6 +34,25 @@ def edited(kind: str, name: str, namespace: str, edit: Callable[[Object], None])
     return Change(f"edit {kind} {name}", apply, (name,))
 
 
+def without_load_balancers() -> Change:
+    """Return the change that leaves Services to kube-proxy."""
+
+    def edit(item: Object) -> None:
+        args = item["spec"]["template"]["spec"]["containers"][0]["args"]
+        args[args.index("--enable-lb=true")] = "--enable-lb=false"
+
+    commands = (
+        f"lb-del cluster-{protocol}{kind}-loadbalancer"
+        for protocol in ("tcp", "udp", "sctp")
+        for kind in ("", "-session")
+    )
+    parts = [
+        edited("Deployment", "kube-ovn-controller", "kube-system", edit),
+        northbound(" -- ".join(commands)),
+    ]
+    return together("kube-ovn-controller: --enable-lb=false", parts)
+
+
 def _append(kind: str, name: str, field: str, entry: Object, row: FlatRow) -> Change:
     edit = edited(kind, name, "", lambda item: item["spec"].setdefault(field, []).append(entry))
     parts = [edit, added_rows([row])]

@@ -10,6 +10,7 @@ from tests.support.generated_faults import (
     databases,
     extensions,
     kernels,
+    meters,
     nftables,
     objects,
     refusals,
@@ -20,11 +21,12 @@ from tests.support.generated_faults.connections import (
     PLAIN_PODS,
     Connection,
     random_connection,
+    through_proxy,
     to_dns,
     to_large_service,
     to_virtual_ip,
 )
-from tests.support.generated_faults.usual_nodes import FIREWALLS, STALE_PROXY, usual_nodes
+from tests.support.generated_faults.usual_nodes import FIREWALLS, STALE_IPTABLES, STALE_NFTABLES, usual_nodes
 from tests.support.generated_faults.virtual_ips import VIRTUAL_IPS, virtual_ip
 
 # With their weights, and in the order of application: a change may wait for daemons that a later one pauses.
@@ -33,10 +35,13 @@ LAYERS = {
     "virtual IP": (0, VIRTUAL_IPS),
     "objects": (3, objects.OBJECTS),
     "northbound": (4, databases.NORTHBOUND),
+    "ACL": (0, databases.ACLS),
+    "meter": (0, meters.METERS),
     "tunnels": (2, switches.TUNNELS),
     "southbound": (1, databases.SOUTHBOUND),
     "OpenFlow": (3, switches.OPENFLOW),
-    "kube-proxy": (0, STALE_PROXY),
+    "kube-proxy nftables": (0, STALE_NFTABLES),
+    "kube-proxy iptables": (0, STALE_IPTABLES),
     "node": (4, kernels.NODE),
     "pod": (5, kernels.POD),
     "extensions": (11, extensions.EXTENSIONS),
@@ -49,6 +54,7 @@ LAYERS = {
 _MAY_BE_UNCHECKED = {"virtual IP", "extensions", "ipset", "marks", "nftables", "wire", "refusal"}
 _KERNEL = ("node", "pod", "extensions", "ipset", "marks", "nftables")
 _ELSEWHERE = 0.1  # the share of changes that aim at another connection
+_HEALTHY = 0.4  # the share of states without a change, among those with a meter, a mirror or kube-proxy
 _MAX_ENDPOINTS = 20  # for a definite answer
 
 
@@ -135,7 +141,9 @@ def _changed_nodes(random: Random) -> State:
 
 def _stale_proxy(random: Random) -> State:
     connection = _connection(random, lambda each: each.uses_node_stack and each.service is not None)
-    return State(connection, (_change(random, connection, "kube-proxy"),), _nodes(random, "nftables"))
+    return State(
+        connection, (_change(random, connection, "kube-proxy nftables"),), _nodes(random, "nftables")
+    )
 
 
 def _large_service(random: Random) -> State:
@@ -150,6 +158,35 @@ def _virtual_ip(random: Random) -> State:
     return State(connection, (_change(random, connection, layer),), (virtual_ip(connection),))
 
 
+def _healthy_or_changed(
+    random: Random, connection: Connection, layers: Sequence[str], *setup: Change
+) -> State:
+    is_healthy = random.random() < _HEALTHY
+    return State(
+        connection, () if is_healthy else (_change(random, connection, random.choice(layers)),), setup
+    )
+
+
+def _meter(random: Random) -> State:
+    connection = random_connection(random)
+    if random.random() < _HEALTHY:
+        return State(connection, (), (meters.harmless_meter(Draw(random, connection)),))
+    return State(connection, (_change(random, connection, "meter"),))
+
+
+def _mirror(random: Random) -> State:
+    connection = random_connection(random)
+    mirror = databases.mirror(Draw(random, connection))
+    return _healthy_or_changed(random, connection, ("ACL", "ACL", "OpenFlow", "pod"), mirror)
+
+
+def _kube_proxy(random: Random) -> State:
+    mode = random.choice(("iptables", "nftables"))
+    layers = (*[f"kube-proxy {mode}"] * 3, "ACL", "node", "pod")
+    setup = (*_nodes(random, mode), objects.without_load_balancers())
+    return _healthy_or_changed(random, through_proxy(random), layers, *setup)
+
+
 SCENARIOS = {
     "any-layer": (54, _any_layer),
     "wire": (4, _wire),
@@ -160,4 +197,7 @@ SCENARIOS = {
     "large-service": (8, _large_service),
     "virtual-ip": (5, _virtual_ip),
     "dns": (0, _dns),
+    "meter": (7, _meter),
+    "mirror": (5, _mirror),
+    "kube-proxy": (10, _kube_proxy),
 }

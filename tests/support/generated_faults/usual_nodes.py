@@ -143,7 +143,7 @@ def _nft_rules(service: Service) -> Iterator[str]:
 def _stale_table(draw: Draw) -> Change:
     """Return a fault in kube-proxy's nftables table, for a connection that uses it."""
     connection = draw.connection
-    node = connection.entry.name if connection.entry else connection.client.place
+    node = connection.router.name if connection.router else connection.client.place
     endpoint = _nft_name("endpoint", draw.service, f"__{draw.server.address}/{connection.server_port}")
     old = f"{draw.unused_address()}:{connection.server_port}"
     command = draw.one(
@@ -156,4 +156,20 @@ def _stale_table(draw: Draw) -> Change:
     return shell(node, f"nft {command}", undo, node, "kube-proxy|nft", save=f"nft -y list table {_TABLE}")
 
 
-STALE_PROXY = (_stale_table,)
+def _stale_chains(draw: Draw) -> Change:
+    """Return a fault in kube-proxy's iptables chains, on the node that forwards a connection."""
+    connection, service = draw.connection, draw.service
+    assert connection.router
+    node, protocol, port = connection.router.name, connection.protocol, connection.server_port
+    name = f"{service.namespace}/{service.name}:{service.ports[0].name}{protocol}"
+    endpoint = f"KUBE-SEP-{_digest(f'{name}{draw.server.address}:{port}')}"
+    command = draw.one(
+        "-F KUBE-SERVICES",
+        f"-F KUBE-SVC-{_digest(name)}",
+        f"-R {endpoint} 2 -p {protocol} -j DNAT --to-destination {draw.unused_address()}:{port}",
+    )
+    undo, save = "echo 'SAVED' | iptables-restore", "iptables-save -t nat"
+    return shell(node, f"iptables -t nat {command}", undo, node, "kube-proxy|KUBE-S", save=save)
+
+
+STALE_NFTABLES, STALE_IPTABLES = (_stale_table,), (_stale_chains,)
