@@ -49,7 +49,8 @@ class PodSpec(Part, frozen=True):
         """The first name server: CLUSTER_DNS, NODE_DNS or an address. It is "" in older snapshots."""
         if self.dns_policy == "None":
             return next(map(canonical_text, self.dns_config.nameservers), NODE_DNS)
-        return NODE_DNS if self.dns_policy == "Default" else self.dns_policy and CLUSTER_DNS
+        is_of_node = self.dns_policy == "Default" or (self.host_network and self.dns_policy == "ClusterFirst")
+        return NODE_DNS if is_of_node else self.dns_policy and CLUSTER_DNS
 
 
 class PodStatus(Part, frozen=True):
