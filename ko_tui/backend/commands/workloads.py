@@ -7,17 +7,10 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import service_endpoint
-from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.commands.ping_note import note_ping
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.names.lookup import find_destination, owners_of_address
 from ko_tui.backend.model.names.pod_lookup import workload_pods
-from ko_tui.backend.model.names.syntax import from_dns_name
-from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.services.backends import backends_in
-from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.trace.name_errors import reporting_both_names
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.backend.paths.trace.targets import with_named_target
@@ -50,35 +43,12 @@ def with_chosen_pods(
         frontend.note(tr(DNS_NOT_CHECKED))
     if is_address(request.source):
         _note_other_vpcs(cluster, request, frontend)
-    if request.hostname:
-        request = replace(request, destination=_resolve_headless(cluster, request.destination, frontend))
     with reporting_both_names(cluster, request):
         return replace(
             request,
             source=choose_pod(cluster, request.source, frontend, request.namespace),
             destination=choose_pod(cluster, request.destination, frontend, request.namespace),
         )
-
-
-def _resolve_headless(cluster: Cluster, name: str, frontend: Frontend) -> str:
-    """Return a pod whose address DNS gives for a headless Service; any other name as it is."""
-    kind, _, key = from_dns_name(name).partition("/")
-    service = (
-        read_or(None, current_model(cluster).object, Service, key) if kind == "svc" and "/" in key else None
-    )
-    if service is None or service_endpoint(service.raw).ips:
-        return name
-    ready = [
-        backend
-        for backend in backends_in(service_slices(cluster, service.namespace, service.name))
-        if backend.ready
-    ]
-    choices = list(dict.fromkeys(backend.pod or backend.address for backend in ready))
-    if len(choices) > 1:
-        frontend.note(
-            tr("{name} has {count} pods; using {pod}.", name=name, count=len(choices), pod=choices[0])
-        )
-    return next(iter(choices), name)
 
 
 def read_connection(cluster: Cluster, words: Sequence[str], frontend: Frontend) -> TraceRequest:

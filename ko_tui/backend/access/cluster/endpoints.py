@@ -197,7 +197,7 @@ def nics_of_pod(pod: Pod) -> list[Endpoint]:
         uid=pod.uid,
         resolver=pod.spec.resolver,
         workload=intern(workload_of(pod.raw)),
-        ports=shared(tuple([_format_port(port.port, port.protocol, port.name) for port in pod.ports])),
+        ports=shared(tuple([format_port(port.port, port.protocol, port.name) for port in pod.ports])),
     )
     providers = list(_providers(tuple(pod.annotations)))
     if DEFAULT_PROVIDER in providers and not pod.ovn_annotation("ip_address") and pod.ip:
@@ -328,7 +328,7 @@ def service_endpoint(item: KubeObject) -> Endpoint:
         ips=ips,
         phase=service.type,
         ports=tuple(
-            _format_port(port.port, port.protocol, port.name, port.target_port) for port in service.ports
+            format_port(port.port, port.protocol, port.name, port.target_port) for port in service.ports
         ),
         outside=(*service.load_balancer_ips, *map(canonical_text, service.spec.external_ips)),
         uid=service.uid,
@@ -337,7 +337,8 @@ def service_endpoint(item: KubeObject) -> Endpoint:
     )
 
 
-def _format_port(number: int, protocol: str, name: str, target: int | str = 0) -> str:
+def format_port(number: int, protocol: str, name: str, target: int | str = 0) -> str:
+    """Return a port as in ``Endpoint.ports``."""
     text = f"{number}/{protocol}"
     if target:
         text += f" -> {target}"

@@ -29,6 +29,7 @@ class ServiceSpec(Part, frozen=True):
     cluster_ip: str = field(default="", name="clusterIP")
     cluster_ips: list[str] = field(default=[], name="clusterIPs")
     external_ips: list[str] = field(default=[], name="externalIPs")
+    external_name: str = ""
     ip_families: list[str] = []
     ports: list[ServicePort] = []
     session_affinity: str = ""

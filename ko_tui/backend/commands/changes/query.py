@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Annotated, ClassVar, Self
 
 from msgspec.structs import replace
@@ -24,7 +23,7 @@ from ko_tui.backend.model.database_log.changes import changes_since, in_namespac
 from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.backend.model.names.lookup import NotTraceableError, find_endpoint
+from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.names.printed_names import unshortened_key
 from ko_tui.backend.model.names.syntax import from_dns_name, parse_resource
 from ko_tui.i18n import N_, tr
@@ -115,8 +114,7 @@ class Changes(Query[ChangesResult], frozen=True):
 def _check_name(cluster: Cluster, text: str, frontend: Frontend) -> None:
     """Keep a mistyped name from passing as an object without changes. Raises UnknownNameError."""
     if parse_resource(from_dns_name(text), ""):
-        with suppress(NotTraceableError):  # a headless Service exists too
-            find_endpoint(cluster, text, cluster.default_namespace)
+        find_endpoint(cluster, text, cluster.default_namespace)
     else:
         frontend.note(tr("no change matches {name!r}. To list all changes, omit the name.", name=text))
 

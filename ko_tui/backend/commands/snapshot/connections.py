@@ -70,7 +70,7 @@ def record_connection(
     recorded, unread = _record(cluster, request, cancel)
     is_same = recorded.key == connection_key(named.plan)  # a pod may have been replaced since
     yield replace(recorded, packets=named.packets) if is_same else recorded
-    if request.hostname and (lookup := lookup_request(named.plan.client)):
+    if lookup := lookup_request(cluster, named.plan):
         recorded, unread_for_lookup = _record(cluster, lookup, cancel)
         yield recorded
         unread = unread or unread_for_lookup

@@ -7,10 +7,10 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
+from ko_tui.backend.model.names.lookup import named_sender
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
@@ -37,7 +37,7 @@ def complete_with_lookup(
     """Return ``complete(result)`` with its DNS lookup. On a live cluster, their execs run at the same time."""
 
     def trace_lookup() -> Connection | None:
-        return read_or(None, _trace_lookup, cluster, result.plan.client, complete)
+        return read_or(None, _trace_lookup, cluster, result.plan, complete)
 
     is_expected = result.plan.request.hostname and result.works and cluster.runner.reads_selectively
     lookup = cluster.pool.submit(trace_lookup).result if is_expected else trace_lookup
@@ -60,7 +60,7 @@ def add_name_lookup(
         return result.depending_on(
             Hop("dns", client, f"{lookup.plan.dialled}: {tr('reachable')}", basis=basis)
         )
-    is_beyond_cluster = lookup.works if lookup else lookup_request(result.plan.client) is None
+    is_beyond_cluster = lookup.works if lookup else lookup_request(cluster, result.plan) is None
     if is_beyond_cluster or not result.explained.steps:
         frontend.note(tr(DNS_NOT_CHECKED))
         return result.depending_on(Hop("dns", client, basis=Basis.ASSUMED))
@@ -87,23 +87,28 @@ def _failed_lookup(client: str, lookup: Connection) -> Hop:
 
 
 def _trace_lookup(
-    cluster: Cluster, client: Endpoint, complete: Callable[[Connection], Connection]
+    cluster: Cluster, plan: TracePlan, complete: Callable[[Connection], Connection]
 ) -> Connection | None:
     """Return the trace to the first name server of a pod; None if it has those of its node. Raises KoError."""
-    request = lookup_request(client)
+    request = lookup_request(cluster, plan)
     return complete(trace_whole_path(cluster, make_plan(cluster, request))) if request else None
 
 
 def lookup_plans(cluster: Cluster, plan: TracePlan) -> list[TracePlan]:
     """Return the plan of the DNS query before a connection, if it has one and it can be made without a probe."""
-    request = lookup_request(plan.client) if plan.request.hostname else None
+    request = read_or(None, lookup_request, cluster, plan)
     lookup = read_or(None, preview_plan, cluster, request) if request else None
     return [lookup] if lookup else []
 
 
-def lookup_request(client: Endpoint) -> TraceRequest | None:
-    """Return the query to the first name server of a pod; None if it has those of its node."""
-    if client.kind not in ("pod", "vm", "attachment") or client.host_network:
+def lookup_request(cluster: Cluster, plan: TracePlan) -> TraceRequest | None:
+    """Return the query to the first name server of a plan's pod. Raises ClusterError.
+
+    Returns None without a host name, and if the server is not known: that of a node or of a VM's guest.
+    """
+    request = plan.request
+    client = request.hostname and named_sender(cluster, plan.client, request.source, request.namespace)
+    if not client or client.kind in ("node", "address") or (client.host_network and not client.resolver):
         return None
     server = DNS_SERVICE if client.resolver in ("", CLUSTER_DNS) else client.resolver
     if server != DNS_SERVICE and not is_address(server):

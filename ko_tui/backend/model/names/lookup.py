@@ -27,7 +27,7 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.backend.model.facts.controller import service_ranges
 from ko_tui.backend.model.facts.port_bindings import port_bindings
-from ko_tui.backend.model.names.name_suggestions import node_not_found, suggest_service
+from ko_tui.backend.model.names.name_suggestions import LOOK_UP_IN_POD, node_not_found, suggest_service
 from ko_tui.backend.model.names.past_pods import nics_at_the_time
 from ko_tui.backend.model.names.pod_lookup import (
     ambiguous_prefix,
@@ -63,6 +63,8 @@ from ko_tui.util.short_names import is_shortened
 _LIKE_ADDRESS = regex(r"\d+(\.\d+){3}(/\d+)?|[0-9A-Za-z:]*:[0-9A-Za-z:.]*")
 _SERVICE_PREFIXES = ("svc/", "service/")
 _NAME_DOT_NAMESPACE = regex(r"([\w-]+)\.([\w-]+)")
+# A CNAME gets no search domain, and another domain may be that of another cluster.
+_ALIAS_IN_CLUSTER = regex(r"([\w-]+\.){2,3}(svc|pod)\.cluster\.local\.?")
 _UNKNOWN_PORT = regex(r'unknown port "([^"]*)"')
 _TO_GROUP = regex(r"outport == @([\w.]+)")
 _ALLOWED = regex(r"(?:(?P<low>\d{1,5}) <= )?(?P<protocol>tcp|udp|sctp)\.dst (?:==|<=) (?P<port>\d+)")
@@ -75,6 +77,12 @@ class NotTraceableError(ClusterError):
     title = N_("Cannot trace")
 
     reason = "no_port"
+
+
+class NotResolvedError(NotTraceableError):
+    """DNS gives the client no address for a name, so it sends no packet."""
+
+    reason = "dns_lookup"
 
 
 class ServedPort(NamedTuple):
@@ -237,6 +245,12 @@ def find_source(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     return guest_endpoint(cluster, endpoint, text)
 
 
+def named_sender(cluster: Cluster, sender: Endpoint, text: str, namespace: str) -> Endpoint:
+    """Return the result of :func:`find_source` for a text; for a pod with hostNetwork, that pod instead of its node."""
+    named = find_endpoint(cluster, text, namespace) if sender.kind == "node" else sender
+    return named if named.host_network else sender
+
+
 def _sender_with(cluster: Cluster, address: Endpoint, namespace: str) -> Endpoint:
     """Return the pod or node that has an address, or else the address itself."""
     pod = owner_of_address(cluster, address.name, namespace)
@@ -352,8 +366,11 @@ def _service_or_pod(cluster: Cluster, namespace: str, name: str, prefer_service:
 
 
 def find_destination(cluster: Cluster, text: str, namespace: str) -> Endpoint:
-    """Return an endpoint as find_endpoint does; an address gives the running pod or the Service that has it."""
-    endpoint = find_endpoint(cluster, text, namespace, prefer_service=True)
+    """Return an endpoint as find_endpoint does; an address gives the running pod or the Service that has it.
+
+    A Service of type ExternalName gives its target. A headless one has no ``ips``.
+    """
+    endpoint = _alias_target(cluster, find_endpoint(cluster, text, namespace, prefer_service=True))
     if endpoint.kind != "address":
         return guest_endpoint(cluster, endpoint, text)
     if pod := owner_of_address(cluster, endpoint.name, namespace):
@@ -361,6 +378,27 @@ def find_destination(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     services = map(service_endpoint, _services_that_may_have(cluster, endpoint.name))
     service = next((service for service in services if endpoint.name in service.ips), endpoint)
     return replace(service, ips=endpoint.ips)
+
+
+def _alias_target(cluster: Cluster, endpoint: Endpoint, aliases: Sequence[str] = ()) -> Endpoint:
+    """Return where a chain of ExternalNames ends. ``aliases`` has the keys of the Services before this one."""
+    if endpoint.phase != "ExternalName":
+        return endpoint
+    chain = (*aliases, endpoint.key)
+    if endpoint.key in aliases:
+        raise NotResolvedError(
+            tr("ExternalName loop: {chain}.", chain=" → ".join(chain)),
+            tr("Correct spec.externalName of one of these Services."),
+            exit_code=1,
+        )
+    name = Service(cluster.source.get(SERVICES, endpoint.namespace, endpoint.name)).spec.external_name
+    if _ALIAS_IN_CLUSTER.fullmatch(name):
+        with suppress(UnknownNameError):
+            return _alias_target(cluster, find_endpoint(cluster, name, endpoint.namespace), chain)
+    raise UnknownNameError(
+        tr("{key} is an alias for {name!r}, which leads to no pod or Service.", key=endpoint.key, name=name),
+        tr(LOOK_UP_IN_POD),
+    )
 
 
 def find_subject(cluster: Cluster, text: str, namespace: str) -> Endpoint:
@@ -431,7 +469,7 @@ def _service(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     given, _, name = text.rpartition("/")
     named: dict[str, Any] = {"name": name, "namespace": given or namespace}
     try:
-        service = service_endpoint(cluster.source.get(SERVICES, **named))
+        return service_endpoint(cluster.source.get(SERVICES, **named))
     except NotInSnapshotError as error:
         raise NotInSnapshotError(
             error.what, tr("Specify the Service's address and port instead of its name.")
@@ -441,12 +479,6 @@ def _service(cluster: Cluster, text: str, namespace: str) -> Endpoint:
             tr("Service {name!r} not found in namespace {namespace!r}.", **named),
             suggest_service(cluster, **named),
         ) from error
-    if not service.ips:
-        raise NotTraceableError(
-            tr("{key} has no cluster IP: it is headless, or of type ExternalName.", key=service.key),
-            tr("Trace to one of its pods instead; see kubectl get endpointslices."),
-        )
-    return service
 
 
 def receiver(cluster: Cluster, destination: Endpoint, address: str) -> Endpoint:

@@ -22,9 +22,10 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS, describing_command, kind_of
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
+LOOK_UP_IN_POD = N_("Use the IP address, or trace with --probe to look up the name in the source pod.")
 _WORKLOADS = {"deploy": DEPLOYMENTS, "sts": STATEFULSETS, "ds": DAEMONSETS}
 
 
@@ -37,7 +38,7 @@ def suggest_pod(cluster: Cluster, namespace: str, name: str) -> str:
     if suggestion := next(filter(None, _alternatives(cluster, namespace, name)), ""):
         return did_you_mean(suggestion)
     if "." in name:
-        return tr("Names outside the cluster are not resolved. Use the IP address.")
+        return tr(LOOK_UP_IN_POD)
     return tr("Use NAMESPACE/POD, deploy/NAME, svc/NAME or node/NAME. To list the pods: ko-tui pods")
 
 

@@ -26,7 +26,7 @@ from ko_tui.backend.network.services.backends import (
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
-from ko_tui.ovn.packet import split_port, with_port
+from ko_tui.ovn.packet import is_address, split_port, with_port
 from ko_tui.ovn.verdict import Verdict
 
 
@@ -89,6 +89,16 @@ def ready_endpoints(
         for backend in proxy_backends(backends_in(slices), port_name, family)
     }
     return sorted(endpoints)
+
+
+def published_backends(cluster: Cluster, service: Endpoint) -> list[Backend]:
+    """Return the backends that DNS gives for a headless Service, sorted. Raises ClusterError.
+
+    With ``publishNotReadyAddresses``, the EndpointSlices mark all of them as ready.
+    """
+    backends = backends_in(service_slices(cluster, service.namespace, service.name))
+    ready = {backend.address: backend for backend in backends if backend.ready}
+    return [ready[address] for address in sorted(ready) if is_address(address)]
 
 
 def lacks_ready_endpoint(cluster: Cluster, service: Endpoint, port_name: str, family: int = 0) -> bool:

@@ -23,8 +23,8 @@ from ko_tui.backend.model.facts.services import host_of
 from ko_tui.backend.model.names.lookup import find_endpoint, known_port, node_with_address, service_ports
 from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.network.services.endpoints import ReadyEndpoint, ready_endpoints
-from ko_tui.ovn.packet import Packet
+from ko_tui.backend.network.services.endpoints import ReadyEndpoint, published_backends, ready_endpoints
+from ko_tui.ovn.packet import Packet, with_port
 
 _NODE_PORTS = range(30000, 32768)  # the default; a live trace finds others in the rules of the node
 
@@ -35,6 +35,7 @@ class ServiceProxy(StrEnum):
     CILIUM = "cilium"
     KUBE_PROXY = "kube-proxy"
     OTHER = "other"
+    DNS = "dns"  # of a headless Service: the client picks one of the addresses of its name
 
 
 class ProxiedService(Struct, frozen=True):
@@ -52,9 +53,14 @@ class ProxiedService(Struct, frozen=True):
         """``ADDRESS:PORT`` of each endpoint."""
         return [endpoint.address for endpoint in self.endpoints]
 
+    @property
+    def is_chosen_by_client(self) -> bool:
+        """Whether the client's socket already has the address of the endpoint."""
+        return self.proxy in (ServiceProxy.CILIUM, ServiceProxy.DNS)
+
     def is_translated_by(self, sender: Endpoint) -> bool:
         """Return whether the packets of a sender have the endpoint's address when they enter OVN."""
-        return self.proxy is ServiceProxy.CILIUM or (sender.kind == "node" and self.node in ("", sender.name))
+        return self.is_chosen_by_client or (sender.kind == "node" and self.node in ("", sender.name))
 
 
 def service_proxy(cluster: Cluster) -> ServiceProxy | None:
@@ -108,6 +114,18 @@ def proxied_service(
     )
 
 
+def headless_service(cluster: Cluster, client: Endpoint, service: Endpoint, packet: Packet) -> ProxiedService:
+    """Return the endpoints that DNS gives a client, on the port of its packet to one of them. Raises ClusterError."""
+    endpoints = tuple(
+        ReadyEndpoint(with_port(backend.address, packet.dst_port or None), backend.pod, backend.node)
+        for backend in published_backends(cluster, service)
+        if (":" in backend.address) == (packet.family == 6)
+    )
+    return ProxiedService(
+        ServiceProxy.DNS, client, service, endpoints, endpoints[0].address if endpoints else ""
+    )
+
+
 def _addressed_node(cluster: Cluster, destination: Endpoint, packet: Packet) -> Endpoint | None:
     """Return the node that a packet is for, if its port may be a NodePort."""
     if packet.dst_port in _NODE_PORTS and (
@@ -129,7 +147,7 @@ def service_at_node_port(cluster: Cluster, protocol: str, number: int) -> tuple[
 def proxy_class(cluster: Cluster, client: Endpoint, service: Endpoint) -> Hashable:
     """Return a value that is equal for clients whose connections a proxy treats alike. Raises ClusterError."""
     proxy = service_proxy(cluster) if service.kind == "service" else None
-    if proxy is None:
+    if proxy is None and (service.kind != "service" or service.ips):
         return None
     if client.key in _endpoint_pods(cluster, service):
         return client.key

@@ -10,7 +10,7 @@ from ko_tui.backend.access.cluster.context_pool import ContextPool
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.model.names.lookup import find_source
+from ko_tui.backend.model.names.lookup import NotResolvedError, find_source
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.external_arp import check_external_arp
 from ko_tui.backend.paths.connection.model import Connection
@@ -28,7 +28,13 @@ from ko_tui.backend.paths.trace.sender_port import (
 )
 from ko_tui.errors import KoError
 
-VERDICT_ERRORS = (NoDestinationMacError, LostAtGatewayError, NoLocalEndpointError, NoCommonFamilyError)
+VERDICT_ERRORS = (
+    NoDestinationMacError,
+    LostAtGatewayError,
+    NoLocalEndpointError,
+    NoCommonFamilyError,
+    NotResolvedError,
+)
 """The errors of a plan that are a verdict on its connection."""
 _PARALLEL = 5  # connections
 

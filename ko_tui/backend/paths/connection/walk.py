@@ -228,9 +228,9 @@ def _first_packet(predicted: Leg, record: PathRecord) -> KernelPacket:
     """Return the request of the client's socket. Cilium and session affinity are taken to send it to an endpoint."""
     plan = predicted.plan
     packet = plan.packet
-    is_by_cilium = plan.proxied is not None and plan.proxied.proxy is ServiceProxy.CILIUM
+    is_by_client = plan.proxied is not None and plan.proxied.is_chosen_by_client
     target = plan.dialled
-    if predicted.service_endpoints and (is_by_cilium or predicted.observed.is_affinity_repeat):
+    if predicted.service_endpoints and (is_by_client or predicted.observed.is_affinity_repeat):
         target = record.choose(predicted.service_endpoints)
     address, port = split_port(target)
     return KernelPacket("", address, str(packet.protocol), int(port or 0), source_port=packet.src_port)

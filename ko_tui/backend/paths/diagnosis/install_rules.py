@@ -25,7 +25,7 @@ _MAX_NAMED = 3  # policies in one sentence
 
 def proxy_note(trace: TracedPacket, model: Model) -> Finding | None:
     """Note what handles Services in place of OVN."""
-    if trace.proxied is None:
+    if trace.proxied is None or trace.proxied.proxy is ServiceProxy.DNS:
         return None
     if model.flags.enable_lb is not False:
         text = tr("The node translates it to an endpoint of {end}.", end=trace.proxied.service.key)

@@ -10,7 +10,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.i18n import Phrase, tr
-from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace
+from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint
+from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, format_port
 from ko_tui.backend.access.cluster.pods import OVS_LABELS
 from ko_tui.backend.access.replicas.followers import find_reader
 from ko_tui.backend.access.source import Cancel
@@ -21,6 +21,7 @@ from ko_tui.backend.model.facts.port_bindings import port_bindings
 from ko_tui.backend.model.facts.services import host_of, not_an_endpoint
 from ko_tui.backend.model.facts.static_routes import unused_routes
 from ko_tui.backend.model.names.lookup import (
+    NotResolvedError,
     NotTraceableError,
     find_destination,
     find_endpoint,
@@ -29,11 +30,11 @@ from ko_tui.backend.model.names.lookup import (
     service_ports,
 )
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.backend.network.services.endpoints import backend_nodes
+from ko_tui.backend.network.services.endpoints import NoEndpoints, backend_nodes, published_backends
 from ko_tui.backend.network.services.proxy import (
     ProxiedService,
-    ServiceProxy,
     chosen_receiver,
+    headless_service,
     proxied_service,
 )
 from ko_tui.backend.paths.diagnosis.expected_acls import PortFilter
@@ -137,8 +138,11 @@ def plan_between(
     cluster: Cluster, request: TraceRequest, source: Endpoint, destination: Endpoint
 ) -> TracePlan:
     """Return the plan for a checked request between known endpoints. Raises as :func:`make_plan` does."""
+    headless = destination if destination.kind == "service" and not destination.ips else None
+    if headless and source.kind != "address":
+        destination = _as_published(cluster, headless)
     if not destination.ips:
-        why = destination.why_untraceable or tr("It has no address.")
+        why = (not headless and destination.why_untraceable) or tr("It has no address.")
         raise NotTraceableError(
             tr("{key}: {why}", key=destination.key, why=why), tr("Choose a destination that has an address.")
         )
@@ -148,7 +152,26 @@ def plan_between(
         destination = find_endpoint(
             cluster, request.destination, ""
         )  # another VPC may use the same addresses
-    return _Planner(cluster, complete, source.nic_to(destination.ips), destination, port_reason).plan()
+    return _Planner(cluster, complete, source.nic_to(destination.ips), destination, port_reason).plan(
+        headless
+    )
+
+
+def _as_published(cluster: Cluster, service: Endpoint) -> Endpoint:
+    """Return a headless Service with the addresses and ports of its endpoints. Raises NotResolvedError."""
+    if not (backends := published_backends(cluster, service)):
+        raise NotResolvedError(
+            tr(
+                "{key} is headless and has no ready endpoints, so its name does not resolve.", key=service.key
+            ),
+            tr(NoEndpoints.advice, name=service.title),
+            exit_code=1,
+        )
+    ports = (
+        format_port(backends[0].ports.get(port.name) or port.number, port.protocol.upper(), port.name)
+        for port in service_ports(service)
+    )
+    return replace(service, ips=tuple(backend.address for backend in backends), ports=tuple(ports))
 
 
 def _may_share_address(source: Endpoint, destination: Endpoint) -> bool:
@@ -192,7 +215,7 @@ class _Planner:
         self.gateway_addresses: tuple[tuple[str, str], ...] = ()
         self.receiver = destination.key if _may_share_address(source, destination) else ""
 
-    def plan(self) -> TracePlan:
+    def plan(self, headless: Endpoint | None) -> TracePlan:
         if self.source.kind == "address":
             self._enter_from_outside()
         _require_valid(self.source.key, self.source.ips, is_plain_address)
@@ -200,7 +223,7 @@ class _Planner:
         _require_valid(self.source.key, [self.request.src_mac or self.source.mac], _is_full_mac)
         packet = self._packet_without_next_hop()
         self.dialled = self.dialled or with_port(packet.ip_dst, packet.dst_port or None)
-        packet = self._through_proxy(packet)
+        packet = self._through_proxy(packet, headless)
         try:
             next_hop = choose_mac(self.cluster, self.request, self.source, self.destination, packet.ip_dst)
         except NoDestinationMacError as error:
@@ -399,9 +422,13 @@ class _Planner:
             )
         return destination.kind == "address" and protocol in PORT_PROTOCOLS
 
-    def _through_proxy(self, packet: Packet) -> Packet:
+    def _through_proxy(self, packet: Packet, headless: Endpoint | None) -> Packet:
         """Return the packet as it enters OVN. A proxy at its sender has then replaced the address of a Service."""
-        proxied = proxied_service(self.cluster, self.source, self.destination, packet)
+        proxied = (
+            headless_service(self.cluster, self.source, headless, packet)
+            if headless
+            else proxied_service(self.cluster, self.source, self.destination, packet)
+        )
         if proxied is not None and proxied.endpoints and self.request.backend:
             proxied = replace(proxied, chosen=self._requested_among(proxied.addresses, packet.family))
         self.proxied = proxied
@@ -410,18 +437,19 @@ class _Planner:
         self.destination = chosen_receiver(self.cluster, proxied)
         host, port = split_port(proxied.chosen)
         self.reasons = [reason for reason in self.reasons if reason.field not in ("dst IP", "dst port")]
-        why = tr("An endpoint of {key}, which is translated outside OVN.", key=proxied.service.key)
+        why = (
+            tr("An endpoint of the headless Service {key}.", key=headless.key)
+            if headless
+            else tr("An endpoint of {key}, which is translated outside OVN.", key=proxied.service.key)
+        )
         self._because(N_("dst IP"), host, why)
-        self._because(N_("dst port"), port, why)
-        if (
-            self.source.kind == "node"
-            and proxied.proxy is not ServiceProxy.CILIUM
-            and not self.request.src_ip
-        ):
+        if port:
+            self._because(N_("dst port"), port, why)
+        if self.source.kind == "node" and not proxied.is_chosen_by_client and not self.request.src_ip:
             self.reasons = [reason for reason in self.reasons if reason.field != "src IP"]
             packet = replace(packet, ip_src=self.source.subnet_ip(packet.family))
             self._because(N_("src IP"), packet.ip_src, tr("The node masquerades connections to Services."))
-        return replace(packet, ip_dst=host, dst_port=int(port))
+        return replace(packet, ip_dst=host, dst_port=int(port or 0))
 
     def _requested_among(self, endpoints: Sequence[str], family: int) -> str:
         """Return the requested one of a Service's endpoints. Raises UsageError."""

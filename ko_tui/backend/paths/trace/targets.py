@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.pods import GUEST_DNS
 from ko_tui.backend.access.source import UnknownNameError
-from ko_tui.backend.model.names.lookup import find_destination, find_source
+from ko_tui.backend.model.names.lookup import find_destination, find_source, named_sender
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
@@ -39,6 +39,7 @@ def with_named_target(cluster: Cluster, request: TraceRequest) -> TraceRequest:
             tr("Find the reason: ko-tui why {key}", key=source.key),
         )
     if name == "dns":
+        source = source and named_sender(cluster, source, request.source, request.namespace)
         return _to_dns(request, source.resolver if source and is_address(source.resolver) else DNS_SERVICE)
     if source is None or not source.gateway:
         raise UsageError(tr("Each subnet has its own gateway."), tr("Specify the address of the gateway."))
