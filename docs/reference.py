@@ -41,9 +41,11 @@ _NAMES = """\
 | `default/multi@net1` | Another NIC of a pod. |
 | `deploy/api`, `sts/prod/db`, `ds/agent`, `job/backup` | One ready pod of a workload. `why` takes the worst one. |
 | `svc/web`, `svc/default/web`, `web.default`, `web.default.svc.cluster.local` | A Service. |
+| `db.prod` | A headless Service stands for all its ready endpoints, and an ExternalName for its target. |
+| `example.com` | Any other name needs `trace --probe`, which looks it up in the source pod. |
 | `web.default:80`, `http://web.default/health` | A destination with its port: UDP for 53, otherwise TCP. |
 | `node/worker`, `node//worker` | A node. |
-| `10.16.0.11`, `[fd00::5]:80` | An address. Names outside the cluster are not resolved. |"""
+| `10.16.0.11`, `[fd00::5]:80` | An address. |"""
 
 _JSON = f"""\
 With `-o json` or `-o yaml`, a command prints one object. Its texts are always in English. It has at least these keys:

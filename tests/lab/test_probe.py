@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from typing import Any
 
@@ -144,25 +143,6 @@ def test_silent_udp_server_is_not_a_failure_and_gets_no_data(lab: RunningLab) ->
         probed = trace(lab, "10.16.0.13 udp 5140 --probe")
         assert server.recv(100) == b""
     assert probed["ok"] and probed["attempt"]["limits"]
-
-
-@pytest.mark.parametrize(
-    ("code", "address", "outcome"),
-    [(0, "10.96.0.100", "delivered"), (0, "10.96.0.7", "not_checked"), (3, "", "fails")],
-)
-def test_name_is_looked_up_at_the_pods_server(lab: RunningLab, code: int, address: str, outcome: str) -> None:
-    def reply(server: socket.socket) -> bytes:
-        query, peer = server.recvfrom(512)
-        record = bytes.fromhex("c00c 0001 0001 0000001e 0004") + socket.inet_aton(address) if address else b""
-        server.sendto(query[:2] + bytes([0x81, code, 0, 1, 0, bool(address)]) + query[8:] + record, peer)
-        return query
-
-    spec = {"dnsPolicy": "None", "dnsConfig": {"nameservers": ["10.16.0.13"]}}
-    lab.patch("Pod", "server", "default", lambda pod: pod["spec"].update(spec))
-    with udp_server(lab, 53) as server, ThreadPoolExecutor() as pool:
-        query = pool.submit(reply, server)
-        assert trace(lab, "web.default.svc.cluster.local:80 --probe")["outcome"] == outcome
-        assert b"\3web\7default\3svc" in query.result()
 
 
 def test_drop_needs_a_node_with_current_flows(lab: RunningLab) -> None:

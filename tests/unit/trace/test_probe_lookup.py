@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from inspect import unwrap
 from typing import Any
 from unittest.mock import Mock
 
@@ -36,7 +37,7 @@ def respond(_type: str, server: str, _port: int, _count: int, name: str) -> list
     elif name.endswith(".truncated"):
         reply = "8380 0001 0000 0000 0000"
     elif (server, name) == (CLUSTER, FULL):
-        reply = "8180 0001 0001 0000 0000 c00c 0001 0001 0000001e 0004 0a600064"
+        reply = "8180 0001 0001 0000 0000 017700 0001 0001 c00c 0001 0001 0000001e 0004 0a600064"
     return [Response("ok", 1, 1, bytes.fromhex(f"0001 {reply}"))]
 
 
@@ -70,15 +71,17 @@ def own(servers: list[str], *searches: str) -> dict[str, Any]:
 def test_lookup(monkeypatch: pytest.MonkeyPatch, spec: dict[str, Any], name: str, verdict: Verdict) -> None:
     pod = Mock(kind="pod", namespace="default", containers=[])
     pod.spec = msgspec.convert(spec, PodSpec)
-    for function in ("whole_object", "Pod", "find_endpoint", "ready_pod"):
+    for function in ("whole_object", "Pod", "find_source", "named_sender", "ready_pod"):
         monkeypatch.setattr(resolver, function, lambda *_: pod)
     monkeypatch.setattr(resolver, "tool_container", lambda *_: "pinger")
     cluster = Mock(
         node_container=lambda *_: "cni", run=lambda ref, *_, **__: Mock(stdout=FILES[ref], exit_code=0)
     )
-    client = Mock(kind="node") if pod.spec.host_network else pod
-    plan = Mock(client=client, request=Mock(hostname=name), dialled=f"{WEB}:80")
-    assert resolver.look_up(cluster, plan, Mock(send=respond)).verdict is verdict
+    monkeypatch.setattr(resolver, "_resolve", unwrap(resolver._resolve))
+    monkeypatch.setattr(resolver, "find_destination", lambda *_: Mock(ips=(WEB,)))
+    monkeypatch.setattr(resolver, "Prober", lambda *_: Mock(send=respond))
+    plan = Mock(request=Mock(hostname=name, destination=name), packet=Mock(family=4), dialled=f"{WEB}:80")
+    assert resolver.look_up(cluster, plan, Cancel()).verdict is verdict
 
 
 def test_cancel_ends_the_script_in_the_pod(monkeypatch: pytest.MonkeyPatch) -> None:

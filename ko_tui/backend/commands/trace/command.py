@@ -53,6 +53,10 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     request = query.request(cluster.options.namespace or cluster.default_namespace)
     request = with_chosen_pods(cluster, request, frontend, checks_dns=query.is_round_trip)
     try:
+        if query.probe and cluster.live:
+            from ko_tui.backend.commands.trace.resolver import with_resolved_name  # loads many parsers
+
+            request = with_resolved_name(cluster, request, cancel)
         plan = make_plan(cluster, request) if query.plan else prepare_trace(cluster, request, cancel)
     except KoError as error:
         return _without_plan(query, cluster, request, error, cancel, frontend)

@@ -84,7 +84,7 @@ class LiveProbe(ProbeSource):
         self._prober = Prober(cluster, plan.client, cancel)
 
     def look_up(self) -> Finding:
-        finding = look_up(self._cluster, self._plan, self._prober)
+        finding = look_up(self._cluster, self._plan, self._cancel)
         lookup = RecordedLookup(self._plan.request.hostname, _WORKS.get(finding.verdict), finding.title)
         self.record = replace(self.record, lookup=lookup)
         return finding

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -13,20 +15,29 @@ from ko_tui.backend.access.cluster.object_cache import whole_object
 from ko_tui.backend.access.cluster.pods import PINGER, ready_pod, tool_container
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.pods import Pod, PodSpec
-from ko_tui.backend.access.source import PODS, PodRef
+from ko_tui.backend.access.source import PODS, Cancel, PodRef, UnknownNameError
 from ko_tui.backend.commands.trace.attempts import Prober, Response, describe_error
 from ko_tui.backend.commands.trace.name_lookup import DNS_LOOKUP
 from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.names.lookup import find_destination, find_endpoint
+from ko_tui.backend.model.names.lookup import (
+    NotResolvedError,
+    find_destination,
+    find_endpoint,
+    find_source,
+    named_sender,
+)
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.network.services.endpoints import backend_addresses
 from ko_tui.backend.paths.trace.model import TracePlan
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text
-from ko_tui.ovn.packet import is_address, split_port
+from ko_tui.ovn.packet import is_address
 from ko_tui.ovn.verdict import Verdict
 
 _FILE = "/etc/resolv.conf"
@@ -35,6 +46,7 @@ _MAX_SEARCHES = 32  # as in the kubelet
 _MAX_NAME_LENGTH = 253
 _NXDOMAIN = 3
 _HEADER_BYTES = 12
+_ADDRESS_BYTES = {1: 4, 28: 16}  # of the types A and AAAA
 _CODES = {2: "SERVFAIL", _NXDOMAIN: "NXDOMAIN", 5: "REFUSED"}  # RFC 1035, section 4.1.1
 
 
@@ -55,27 +67,91 @@ class _Resolver(NamedTuple):
         return [name for name in dict.fromkeys(names) if len(name) <= _MAX_NAME_LENGTH] or [hostname]
 
 
-def look_up(cluster: Cluster, plan: TracePlan, prober: Prober) -> Finding:
-    """Return whether the host name of a plan resolves to the address that was traced. Raises KoError."""
-    hostname = plan.request.hostname.lower()
-    address = split_port(plan.dialled)[0]
-    client = _named_client(cluster, plan)
+class _Answer(NamedTuple):
+    """The result of a lookup, and the addresses that the client gets."""
+
+    finding: Finding
+    addresses: Sequence[str] = ()
+
+
+def with_resolved_name(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> TraceRequest:
+    """Return a request for the address that its source gets for a name, unless the named object has that address.
+
+    This sends queries, so it is only for a probe. Raises KoError if neither DNS nor an object gives an address.
+    """
+    try:
+        named = find_destination(cluster, request.destination, request.namespace)
+    except UnknownNameError:
+        if not request.hostname:  # an ExternalName that was given as svc/NAME; any other name raises again
+            alias = find_endpoint(cluster, request.destination, request.namespace, prefer_service=True)
+            request = replace(request, hostname=f"{alias.name}.{alias.namespace}.svc")
+        finding, addresses = _answer(cluster, request, cancel)
+        if not addresses:
+            raise NotResolvedError(
+                finding.title, finding.next_step, exit_code=1 if finding.verdict is Verdict.DROPPED else 3
+            ) from None
+        return replace(request, destination=addresses[0])
+    answer = read_or(None, _answer, cluster, request, cancel) if request.hostname else None
+    if answer and answer.addresses and not _has_any(cluster, named, answer.addresses):
+        return replace(request, destination=answer.addresses[0])
+    return request
+
+
+def _has_any(cluster: Cluster, named: Endpoint, addresses: Sequence[str]) -> bool:
+    return not set(addresses).isdisjoint(named.ips or backend_addresses(cluster, named))
+
+
+def _answer(cluster: Cluster, request: TraceRequest, cancel: Cancel, family: int = 0) -> _Answer:
+    """Return the lookup of a request's host name. The plan and the probe of one command share it, by ``cancel``."""
+    sender = find_source(cluster, request.source, request.namespace)
+    client = named_sender(cluster, sender, request.source, request.namespace)
+    family = family or request.family or (4 if sender.ip(4) else 6)
+    return _resolve(cluster, sender, client, request.hostname.lower(), family, cancel)
+
+
+def look_up(cluster: Cluster, plan: TracePlan, cancel: Cancel) -> Finding:
+    """Return whether the host name of a plan resolves to what was traced. Raises KoError.
+
+    A host outside of the cluster may get other addresses in each reply.
+    """
+    request = plan.request
+    finding, addresses = _answer(cluster, request, cancel, plan.packet.family)
+    if (
+        not addresses
+        or is_address(request.destination)
+        or _has_any(cluster, find_destination(cluster, request.destination, request.namespace), addresses)
+    ):
+        return finding
+    title = tr("{lookup} The trace is for {address}.", lookup=finding.title, address=plan.dialled)
+    return verdict_finding(DNS_LOOKUP, Verdict.UNKNOWN, title, finding.next_step)
+
+
+@survey_fact
+def _resolve(
+    cluster: Cluster, sender: Endpoint, client: Endpoint, hostname: str, family: int, cancel: Cancel
+) -> _Answer:
+    """Look up a name in the hostAliases of a client, and then at its name servers. Raises KoError."""
     spec = _spec_of(cluster, client)
-    if aliases := [canonical_text(alias.ip) for alias in spec.host_aliases if hostname in alias.hostnames]:
+    if aliases := [
+        canonical_text(alias.ip)
+        for alias in spec.host_aliases
+        if hostname in alias.hostnames and is_address(alias.ip) and (":" in alias.ip) == (family == 6)
+    ]:
         title = tr("hostAliases maps {name} to {address}.", name=hostname, address=", ".join(aliases))
-        return verdict_finding(
-            DNS_LOOKUP, Verdict.DELIVERED if address in aliases else Verdict.UNKNOWN, title
-        )
+        return _Answer(verdict_finding(DNS_LOOKUP, Verdict.DELIVERED, title), aliases)
     resolver = _resolver_of(cluster, client, spec)
     if not resolver.servers:
         raise ClusterError(tr("The name server of {pod} is unknown.", pod=client.display_key))
     if "use-vc" in resolver.options:
         title = tr("{pod} uses DNS over TCP, which the probe does not test.", pod=client.display_key)
-        return verdict_finding(DNS_LOOKUP, Verdict.UNKNOWN, title)
-    server, verdict, result = _search(prober, resolver, hostname, address)
+        return _Answer(verdict_finding(DNS_LOOKUP, Verdict.UNKNOWN, title))
+    server, verdict, result, addresses = _search(Prober(cluster, sender, cancel), resolver, hostname, family)
     title = tr("DNS lookup of {name} at {server}: {result}.", name=hostname, server=server, result=result)
-    command = cluster.options.command_line("trace", plan.client.display_key, server, "udp", "53")
-    return verdict_finding(DNS_LOOKUP, verdict, title, tr("Trace the lookup: {command}", command=command))
+    command = cluster.options.command_line("trace", client.display_key, server, "udp", "53")
+    return _Answer(
+        verdict_finding(DNS_LOOKUP, verdict, title, tr("Trace the lookup: {command}", command=command)),
+        addresses,
+    )
 
 
 def name_servers(cluster: Cluster, pod: Endpoint) -> Sequence[str]:
@@ -88,17 +164,25 @@ def name_servers(cluster: Cluster, pod: Endpoint) -> Sequence[str]:
     return resolver.servers
 
 
-def _search(prober: Prober, resolver: _Resolver, hostname: str, address: str) -> tuple[str, Verdict, str]:
-    """Return the server, the verdict and the result for the first name that exists, or else the last query."""
+def _search(
+    prober: Prober, resolver: _Resolver, hostname: str, family: int
+) -> tuple[str, Verdict, str, Sequence[str]]:
+    """Return the server, verdict, result and addresses for the first name that exists, or else the last query."""
     names = resolver.names_for(hostname)
     for name in names:
-        server, response = _query(prober, resolver.servers, "aaaa" if ":" in address else "a", name)
+        server, response = _query(prober, resolver.servers, "aaaa" if family == 6 else "a", name)
         if not _has_no_records(response.dns_reply):
             break
-    verdict, result = _judge(response, address)
+    addresses = list(_addresses_in(response.dns_reply))
+    verdict, result = _judge(response, addresses, family)
     # Only some C libraries continue after a search domain that times out. An assumed domain may be wrong.
     is_uncertain = name in names[1:-1] if response.error else resolver.is_assumed
-    return server, Verdict.UNKNOWN if is_uncertain and verdict is Verdict.DROPPED else verdict, result
+    return (
+        server,
+        Verdict.UNKNOWN if is_uncertain and verdict is Verdict.DROPPED else verdict,
+        result,
+        addresses,
+    )
 
 
 def _query(prober: Prober, servers: Sequence[str], record_type: str, name: str) -> tuple[str, Response]:
@@ -118,7 +202,7 @@ def _is_dns_reply(message: bytes) -> bool:
     return len(message) >= _HEADER_BYTES and bool(message[2] & 0x80)
 
 
-def _judge(response: Response, address: str) -> tuple[Verdict, str]:
+def _judge(response: Response, addresses: Sequence[str], family: int) -> tuple[Verdict, str]:
     reply = response.dns_reply
     if response.error:
         return Verdict.DROPPED, describe_error(response.error)
@@ -126,18 +210,25 @@ def _judge(response: Response, address: str) -> tuple[Verdict, str]:
         return Verdict.UNKNOWN, tr("invalid reply")
     if code := reply[3] & 0x0F:
         return Verdict.DROPPED, _CODES.get(code, f"RCODE {code}")
-    packed = ip_address(address).packed
-    if len(packed).to_bytes(2) + packed in reply:  # RDLENGTH and RDATA
-        return Verdict.DELIVERED, address
-    return Verdict.UNKNOWN, tr("the reply lacks {address}", address=address)
+    if addresses:
+        return Verdict.DELIVERED, ", ".join(addresses)
+    return Verdict.UNKNOWN, tr("no IPv{family} address", family=family)
 
 
-def _named_client(cluster: Cluster, plan: TracePlan) -> Endpoint:
-    """Return the client of a plan; for a pod with hostNetwork, that pod instead of its node."""
-    if plan.client.kind != "node":
-        return plan.client
-    named = find_endpoint(cluster, plan.request.source, plan.request.namespace)
-    return named if named.host_network else plan.client
+def _addresses_in(message: bytes) -> Iterator[str]:
+    """Yield the addresses in the answer section of a reply, as far as that is complete (RFC 1035, section 4.1)."""
+    offset = _after_name(message, _HEADER_BYTES) + 4  # QTYPE and QCLASS
+    for _ in range(int.from_bytes(message[6:8])):
+        start = _after_name(message, offset) + 10  # TYPE, CLASS, TTL and RDLENGTH
+        offset = start + int.from_bytes(message[start - 2 : start])
+        if _ADDRESS_BYTES.get(int.from_bytes(message[start - 10 : start - 8])) == len(message[start:offset]):
+            yield str(ip_address(message[start:offset]))
+
+
+def _after_name(message: bytes, offset: int) -> int:
+    while 0 < (length := int.from_bytes(message[offset : offset + 1])) < 0xC0:
+        offset += 1 + length
+    return offset + (2 if length else 1)  # a pointer, or the root
 
 
 def _spec_of(cluster: Cluster, client: Endpoint) -> PodSpec:
