@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Iterator
+from pathlib import Path
 from socketserver import BaseRequestHandler, UDPServer
 from threading import Thread
 
 import pytest
 
+from ko_tui.cli.entry import main
 from tests.support.generated_faults.connections import REMOTE_HOST
 from tests.support.generated_faults.network import ConnectedLab
 from tests.support.generated_faults.states import run_json
@@ -100,3 +102,9 @@ def test_pod_on_the_host_network_queries_from_its_node(lab: RunningLab) -> None:
     agent = new("v1", "Pod", "agent", "default", spec=spec, status={"phase": "Running"})
     lab.server.store.create(lab.server.catalogue.of("Pod"), agent)
     assert run_json(lab, "trace", "default/agent", "web.default:80").document["outcome"] == "delivered"
+
+
+def test_snapshot_replays_an_outside_name(lab: RunningLab, tmp_path: Path) -> None:
+    file, line = str(tmp_path / "name.kosnap"), f"{CLIENT} example.com:7070"
+    main(["--kubeconfig", str(lab.kubeconfig), "snapshot", "save", file, "--connection", line, "--probe"])
+    assert main(["--snapshot", file, "trace", line, "--probe"]) == 0

@@ -21,6 +21,7 @@ from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Re
 from ko_tui.backend.commands.snapshot.connections import NamedConnection, tried
 from ko_tui.backend.commands.snapshot.redaction.copy import redact_snapshot
 from ko_tui.backend.commands.snapshot.save import save_snapshot, temporary_snapshot
+from ko_tui.backend.commands.trace.resolver import with_resolved_name
 from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.backend.paths.connection.round_trip import VERDICT_ERRORS
@@ -166,7 +167,11 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             for request in requests:
                 try:
                     chosen = with_chosen_pods(cluster, request, frontend, checks_dns=True)
-                    plans.append(make_plan(cluster, chosen))
+                    plans.append(
+                        make_plan(
+                            cluster, with_resolved_name(cluster, chosen, cancel) if self.probe else chosen
+                        )
+                    )
                 except VERDICT_ERRORS as error:
                     frontend.note(
                         tr("No path to record for {line}: {reason}", line=request.line(), reason=error.what)

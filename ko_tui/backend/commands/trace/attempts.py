@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple
 
@@ -16,12 +16,15 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError, ForbiddenEr
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.routes import in_netns
 from ko_tui.backend.paths.connection.hosts import stack_of
+from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.packet import split_port
 from ko_tui.util.regex import regex
 
 TIMED_OUT = "ETIMEDOUT"
 _SECONDS = 20  # for the exec; the script ends within 8
+_MAX_TARGETS = 20  # each takes an exec
 _API_NAME = "kubernetes.default.svc.cluster.local"  # cluster DNS does not forward it
 _LINE = regex(r"(?m)^(ok|local|E[A-Z]+) (\d+\.\d) (\d+) ((?:[0-9a-f]{2})*)$")
 _ERRORS = {
@@ -71,6 +74,17 @@ class Prober:
         self._cluster = cluster
         self._stack = stack
         self._cancel = cancel
+        self.endpoints: dict[int, str] = {}  # of a headless Service, by the source port of each attempt
+
+    def connect(self, plan: TracePlan, protocol: str, count: int) -> Iterator[Response]:
+        """Yield the responses to at most ``count`` attempts. The endpoints of a headless Service share them."""
+        endpoints = plan.proxied.addresses if plan.proxied and not plan.service.ips else []
+        targets = endpoints[: min(count, _MAX_TARGETS)] or [plan.dialled]
+        for target in targets:
+            address, port = split_port(target)
+            responses = self.send(protocol, address, int(port or 0), count // len(targets))
+            self.endpoints.update((response.source_port, target) for response in responses if endpoints)
+            yield from responses
 
     def send(
         self, protocol: str, address: str, port: int, count: int, name: str = _API_NAME

@@ -53,7 +53,7 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     request = query.request(cluster.options.namespace or cluster.default_namespace)
     request = with_chosen_pods(cluster, request, frontend, checks_dns=query.is_round_trip)
     try:
-        if query.probe and cluster.live:
+        if query.probe:
             from ko_tui.backend.commands.trace.resolver import with_resolved_name  # loads many parsers
 
             request = with_resolved_name(cluster, request, cancel)

@@ -93,7 +93,7 @@ class LiveProbe(ProbeSource):
         self.record = replace(self.record, responses=self._send(count))
 
     def endpoints(self) -> Mapping[int, str]:
-        tracked = read_or(None, tracked_endpoints, self._cluster, self._plan) or {}
+        tracked = self._prober.endpoints or read_or(None, tracked_endpoints, self._cluster, self._plan) or {}
         ports = {response.source_port for response in self.responses}
         self.record = replace(self.record, endpoints={port: tracked[port] for port in ports & tracked.keys()})
         return self.record.endpoints
@@ -115,6 +115,6 @@ class LiveProbe(ProbeSource):
         return follow(self._cluster, result, connect=connect, cancel=self._cancel)
 
     def _send(self, count: int) -> tuple[RecordedResponse, ...]:
-        responses = self._prober.send(self.protocol, self.address, self.port, count)
+        responses = list(self._prober.connect(self._plan, self.protocol, count))
         self.responses += responses
         return tuple(RecordedResponse(item.result, item.milliseconds, item.source_port) for item in responses)

@@ -32,12 +32,13 @@ from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import backend_addresses
 from ko_tui.backend.paths.trace.model import TracePlan
+from ko_tui.backend.paths.trace.recorded import recorded_connections
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import DNS_SERVICE
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import canonical_text
-from ko_tui.ovn.packet import is_address
+from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.ovn.verdict import Verdict
 
 _FILE = "/etc/resolv.conf"
@@ -79,6 +80,8 @@ def with_resolved_name(cluster: Cluster, request: TraceRequest, cancel: Cancel) 
 
     This sends queries, so it is only for a probe. Raises KoError if neither DNS nor an object gives an address.
     """
+    if not cluster.live:
+        return _with_recorded_address(cluster, request)
     try:
         named = find_destination(cluster, request.destination, request.namespace)
     except UnknownNameError:
@@ -95,6 +98,19 @@ def with_resolved_name(cluster: Cluster, request: TraceRequest, cancel: Cancel) 
     if answer and answer.addresses and not _has_any(cluster, named, answer.addresses):
         return replace(request, destination=answer.addresses[0])
     return request
+
+
+def _with_recorded_address(cluster: Cluster, request: TraceRequest) -> TraceRequest:
+    """Return a request for the address that a snapshot's probe got for a name that no object has."""
+    client = find_source(cluster, request.source, request.namespace)
+    addresses = (
+        split_port(item.key.target)[0]
+        for item in recorded_connections(cluster)
+        if (lookup := item.packets.probe and item.packets.probe.lookup)
+        and (item.key.client, lookup.hostname) == (client.key, request.hostname)
+        and not read_or(None, find_destination, cluster, request.destination, request.namespace)
+    )
+    return replace(request, destination=next(addresses, request.destination))
 
 
 def _has_any(cluster: Cluster, named: Endpoint, addresses: Sequence[str]) -> bool:
